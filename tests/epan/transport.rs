@@ -234,7 +234,7 @@ fn unfinished_sasl_authentication_is_reported() {
     let messages = [
         "10.20.0.2:9093 did not respond to SASL authentication before the client closed the connection. Check the \
          server's load, and the service that verifies credentials (LDAP, OAuth, Kerberos)",
-        "10.20.0.2:9093 closed the connection during SASL authentication. See the server log for the reason",
+        "10.20.0.2:9093 closed the connection during SASL authentication. See the server log",
     ];
     for passes in [&[][..], &["-2"]] {
         let finding_rows = finding_rows(&file, passes);

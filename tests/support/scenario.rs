@@ -457,7 +457,7 @@ fn framed(header: &impl Encodable, header_version: i16, body: &impl Encodable, v
 fn fault_item(event: &TapeEvent) -> Option<ExpertItem> {
     match *event {
         TapeEvent::Fault { at, len, fault, .. } => Some(ExpertItem {
-                label: fault.to_string(),
+            label: fault.to_string(),
             rule: fault.expert_info(),
             text: fault.to_string(),
             range: ByteRange { at, len },

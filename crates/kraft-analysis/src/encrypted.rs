@@ -108,6 +108,8 @@ pub(crate) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, 
             .lost_requests
             .insert(path, (id, frame.frame_ref));
     }
+    let (_, server) = path;
+    state.endpoints.servers.all.entry(server).has_failed_after_response |= event == TcpEvent::Closed;
 }
 
 /// A failed DNS lookup of a name that a broker may have advertised.

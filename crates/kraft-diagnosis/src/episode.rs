@@ -651,6 +651,11 @@ impl Episode {
             .is_some()
     }
 
+    /// The client of the latest failure, if it is about one. For an endpoint, that may be just its host.
+    pub(crate) fn client(&self) -> Option<ClientKey> {
+        self.failure.attributes.client.or(self.component.client())
+    }
+
     /// The server of the latest failure, if it is about one.
     pub fn server(&self) -> Option<Endpoint> {
         self.failure.attributes.with(self.component).server

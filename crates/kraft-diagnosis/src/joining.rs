@@ -124,12 +124,7 @@ fn stuck_node(problem: &JudgedEpisode, state: &State) -> Option<(Sentence, JoinS
 /// The id and the name of the node whose connections to a controller fail. Without an id, it is named by its host. Returns
 /// `None` for a client, and if something else on that host works.
 fn connecting_node(problem: &JudgedEpisode, state: &State) -> Option<(Option<i32>, Sentence)> {
-    let client = problem
-        .episode
-        .failure
-        .attributes
-        .client
-        .or(problem.component.client())?;
+    let client = problem.episode.client()?;
     let host = client.host;
     let server = problem.server()?;
     let is_node = match Audience::of(client, Some(server), state) {

@@ -20,12 +20,7 @@ fn place_of(problem: &JudgedEpisode, state: &State) -> [Option<Entity>; 2] {
 
 /// The id of the node that cannot reach another one in an outage. The other node is its leader or its controller.
 fn cut_off_node(problem: &JudgedEpisode, state: &State) -> Option<i32> {
-    let client = problem
-        .episode
-        .failure
-        .attributes
-        .client
-        .or(problem.component.client())?;
+    let client = problem.episode.client()?;
     let is_application = client.id.is_some() && state.role_of(client) == ClientRole::Application;
     if !problem.is_outage() || is_application {
         return None;
@@ -181,7 +176,7 @@ impl Links {
                     }
                     Argument::Machine(server) if server.port != 0 => {
                         self.named.insert(Entity::server(server, state));
-                        let advertised = state.endpoints.advertised.find(server, &state.names);
+                        let advertised = state.advertiser_of(server);
                         let broker = advertised
                             .filter(|found| found.is_certain)
                             .and_then(|found| found.broker);
@@ -196,7 +191,7 @@ impl Links {
     /// Adds what the roles imply: a client waits because of its other faults, a broker's clients wait for its followers,
     /// an ISR needs them, too, all nodes need the quorum, and the quorum needs its voters.
     fn add_dependencies(&mut self, problem: &JudgedEpisode, state: &State) {
-        let client = problem.episode.failure.attributes.client.or(problem.component.client());
+        let client = problem.episode.client();
         // A key without a client id may only stand for a host whose requests were not read.
         let is_client = |client: &ClientKey| client.id.is_some() || state.connections_of(*client).next().is_some();
         // A server that is slow for several clients does not depend on one of them.

@@ -277,10 +277,14 @@ pub(crate) const COMMON_VIEWS: &[CommonView] = &[
             "MemberAssignment",
         ],
     },
-    // The listeners in the registration of a broker.
+    // The listeners with which a broker registers, or a voter is added.
     CommonView {
-        name: "BrokerListeners",
-        members: &["BrokerRegistrationRequest", "RegisterBrokerRecord"],
+        name: "NodeListeners",
+        members: &[
+            "BrokerRegistrationRequest",
+            "RegisterBrokerRecord",
+            "AddRaftVoterRequest",
+        ],
         fields: &["Listeners|EndPoints", "Host", "Port"],
     },
     // A request that changes the voters (KIP-853).

@@ -348,7 +348,7 @@ fn advertisement(origin: &FindingOrigin, state: &State) -> Option<Citation> {
         return None;
     }
     let advertised = &state.endpoints.advertised;
-    let found = advertised.find(origin.attributes.server?, &state.names)?;
+    let found = state.advertiser_of(origin.attributes.server?)?;
     let reason = say!(
         "Broker {id} advertises {address}",
         id = found.broker?,

@@ -34,7 +34,7 @@ pub struct ClientsAndGroups {
 /// The size that a group had when it was evicted.
 #[derive(Clone, Copy, Debug)]
 pub struct EvictedGroup {
-    /// The number of members that had exited without leaving.
+    /// The number of members that had disconnected without leaving.
     pub members: u32,
     /// The number of partitions with a committed offset or a position.
     pub partitions: u32,

@@ -68,7 +68,7 @@ fn last_served(state: &State) -> HashMap<Endpoint, Timestamp> {
 
 /// Whether the client of an episode was still at work when its next attempt was long overdue.
 fn has_moved_on(episode: &Episode, state: &State) -> bool {
-    let client = episode.failure.attributes.client.or(episode.component.client());
+    let client = episode.client();
     let Some(client) = client.and_then(|client| state.clients.get(client)) else {
         return false;
     };
@@ -94,8 +94,8 @@ fn has_stayed_down(episode: &Episode, state: &State) -> bool {
     }
     // Metadata responses list a dead broker until its session expires.
     let advertised = &state.endpoints.advertised;
-    let listings = advertised
-        .find(address, &state.names)
+    let listings = state
+        .advertiser_of(address)
         .and_then(|found| advertised.responses(found.address));
     listings.is_none_or(|listings| listings.last.time - failures.first.time < MIN_OUTAGE_TIME)
 }

@@ -7,7 +7,7 @@ use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RE
 use kraft_protocol::util::{Endpoint, FrameRef, Name, NameKind, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, Facts, RequestInfo, raft_node_id};
 use kraft_state::thresholds::{
-    EPISODE_GAP, LATE_RESPONSE, MAX_NORMAL_WAIT, NODE_RETRY_INTERVAL, REPEATED, WRONG_ADDRESS,
+    EPISODE_GAP, LATE_RESPONSE, MAX_NORMAL_WAIT, NODE_RETRY_INTERVAL, REPEATED, STALE, WRONG_ADDRESS,
 };
 use kraft_state::{
     Broker, Client, ClientRole, ClusterKey, Connection, HostFacts, Occurrences, PendingRequest, SaslTurn, Server,
@@ -117,14 +117,14 @@ impl<'a> Context<'a> {
         match self.facts.request_info {
             RequestInfo::Lookup(of) => Some(*of),
             asked if asked.group_request().is_some() => Some(asked.group_request()?.group),
-            _ if self.facts.kind.id == INIT_PRODUCER_ID_RESPONSE.id => self.transactional_id(),
+            _ if self.facts.kind.id == INIT_PRODUCER_ID_RESPONSE.id => self.requested_id(NameKind::Id),
             _ => None,
         }
     }
 
-    /// The transactional id in the request of a response. Producers with different ids may share a client id.
-    pub(crate) fn transactional_id(&self) -> Option<Name> {
-        self.state.connections.request_ids.transactional_id(self.facts.request)
+    /// The group id (`NameKind::Group`) or the transactional id (`NameKind::Id`) in the request of a response.
+    pub(crate) fn requested_id(&self, kind: NameKind) -> Option<Name> {
+        self.state.connections.request_ids.first(kind, self.facts.request)
     }
 
     /// The state of the connection.
@@ -327,6 +327,19 @@ impl<'a> EventContext<'a> {
     pub(crate) fn has_pinned_versions(&self) -> bool {
         let mut connections = self.state.connections_of(self.client).chain(self.connection);
         connections.all(|it| !it.session.has_sent_api_versions && !it.transport.gaps.lacks_start)
+    }
+
+    /// The connections on which the server has responded to more than ApiVersions from this client, and that are open
+    /// or were just in use. They show how the listener works now.
+    pub(crate) fn served_connections(&self) -> impl Iterator<Item = &'a Connection> {
+        let connections = self.state.connections_of(self.client).chain(self.connection);
+        connections.filter(|connection| {
+            let usage = &connection.usage;
+            let is_recent = usage
+                .last_response
+                .is_some_and(|last| self.at.time - last.frame.time < STALE);
+            usage.is_served && connection.server() == Some(self.server) && (is_recent || !connection.is_closed())
+        })
     }
 
     /// Who has to send the next message of an unfinished SASL authentication.

@@ -20,6 +20,7 @@ use super::context::Context;
 use super::request::access::ACCESS_DENIED;
 use super::storage;
 use super::words::{super_user, the_client};
+use crate::rule::Rule;
 use crate::{
     Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finding, FindingOrigin, JoinStep, LIKELY,
     Persistence, Recorder, api_name, rules, say,
@@ -37,8 +38,9 @@ rules! {
     event NOT_ACTIVE = "not_controller", Note, Response, "Node is not the active controller";
     lint QUORUM_NOT_LEADER = "quorum_not_leader", Chat, Response, "Node is not the leader of the quorum";
     /// Fires when a controller responds with REQUEST_TIMED_OUT to a BrokerRegistration, BrokerHeartbeat, AddRaftVoter,
-    /// RemoveRaftVoter or UpdateRaftVoter request. The request may still take effect, or succeed when it is retried.
-    cause TIMED_OUT = "timed_out", Warn, Response, "Controller did not process the request in time", observation;
+    /// RemoveRaftVoter or UpdateRaftVoter request. Unless the response gives another reason, the request
+    /// may still take effect.
+    cause TIMED_OUT = "timed_out", Warn, Response, "Controller responds with REQUEST_TIMED_OUT", observation;
     /// Fires when a controller rejects a registration, a broker heartbeat, a request of the Raft protocol or a change
     /// of the voters with an error that no more specific rule explains. REQUEST_TIMED_OUT does not count, nor does
     /// INVALID_REQUEST in a Vote response that names a leader.
@@ -180,11 +182,11 @@ fn common_cause(context: &Context, code: i64, range: ByteRange) -> Option<Findin
         INCONSISTENT_CLUSTER_ID => wrong_cluster(context, range),
         NOT_CONTROLLER => not_controller(context, range),
         NOT_LEADER => not_leader(context, range),
-        REQUEST_TIMED_OUT if BROKERS_AND_VOTERS.contains(&facts.kind.id) => timed_out(context, range),
+        REQUEST_TIMED_OUT if BROKERS_AND_VOTERS.contains(&facts.kind.id) => rejected(&TIMED_OUT, context, code, range),
         // The requests of the Raft protocol and the registrations of controllers time out in any election.
         REQUEST_TIMED_OUT => return None,
         _ if is_late_vote(facts) => return None,
-        _ => rejected(context, code, range),
+        _ => rejected(&CONTROLLER_REJECTED, context, code, range),
     };
     if facts.kind.id == BROKER_REGISTRATION_RESPONSE.id {
         return Some(cause);
@@ -296,31 +298,36 @@ fn not_leader(context: &Context, range: ByteRange) -> Finding {
     QUORUM_NOT_LEADER.at(range, cause, "")
 }
 
-fn timed_out(context: &Context, range: ByteRange) -> Finding {
-    let cause = say!(
-        "Controller {server} did not process the {api} request in time",
-        server = context.facts.server,
-        api = api_name(context.facts.kind.key)
-    );
-    let remedy =
-        "It may still take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication";
-    TIMED_OUT.at(range, cause, remedy)
-}
-
-fn rejected(context: &Context, code: i64, range: ByteRange) -> Finding {
+/// The finding for an error whose reason only the controller knows. REQUEST_TIMED_OUT is one of them: Kafka's
+/// `AddVoterHandler` also uses it for a voter that lags or cannot be reached.
+fn rejected(rule: &'static Rule, context: &Context, code: i64, range: ByteRange) -> Finding {
     let message = AnyMessage::from(context.facts.message).error_message();
     let remedy = match message.filter(|message| !message.is_empty()) {
         Some(message) => say!(
             "It says: {words}",
             words = context.name(NameKind::ServerMessage, message)
         ),
+        None if code == REQUEST_TIMED_OUT => say!(
+            "It may still take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication"
+        ),
         None => say!("See its log for the reason"),
     };
+    let listener = context
+        .facts
+        .request_info
+        .quorum_request()
+        .and_then(|request| request.listener);
     let cause = say!(
-        "Controller {server} rejected the {api} request with {error}",
+        "Controller {server} {verb} the {api} request{voter} with {error}",
         server = context.facts.server,
+        verb = if code == REQUEST_TIMED_OUT {
+            "responded to"
+        } else {
+            "rejected"
+        },
         api = api_name(context.facts.kind.key),
+        voter = listener.map(|listener| say!(" for {listener}", listener)),
         error = Argument::Error(code)
     );
-    CONTROLLER_REJECTED.at(range, cause, remedy)
+    rule.at(range, cause, remedy)
 }

@@ -7,7 +7,7 @@ use crate::{Sentence, say};
 
 /// The remedy for two nodes with one id. The capture does not tell which of them has the data.
 pub(crate) const CHANGE_ONE: &str = "Stop the node that got this id by mistake. The id must stay with the node that \
-    has its data in log.dirs, even if that is the one being rejected. The other one needs its own node.id and new \
+    has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new \
     directories; keep its old ones, which may have records";
 
 /// The text for two brokers with one id, with their addresses if the capture tells them apart.

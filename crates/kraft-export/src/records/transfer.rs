@@ -142,7 +142,7 @@ impl RecordMessage<'_> {
         let client_id = connection.client_id(self.dissection.request.unwrap_or(self.id));
         let client_side = self.dissection.client_side(self.pdu.sender);
         let server = connection.endpoints[client_side.other() as usize];
-        let advertised = state.endpoints.advertised.find(server, &state.names);
+        let advertised = state.advertiser_of(server);
         let mut transfer = Transfer {
             pdu: self.id,
             connection: self.pdu.connection,

@@ -154,7 +154,7 @@ impl Table for ServerTable {
         for row in self.servers.iter().map(|(_, row)| row).chain(&blamed) {
             let address = row.address;
             listed.insert(address);
-            let advertised = state.endpoints.advertised.find(address, &state.names);
+            let advertised = state.advertiser_of(address);
             // A host name that may be this address gets no second row.
             listed.extend(advertised.map(|found| found.address));
             rows.push(ServerRow {

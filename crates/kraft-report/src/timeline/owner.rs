@@ -81,11 +81,7 @@ impl LaneOwner {
                 Some(LaneOwner::Broker(process.node, listener))
             }
             TrackKey::Server(server) => {
-                let advertised = state
-                    .endpoints
-                    .advertised
-                    .find(server, &state.names)
-                    .filter(|advertised| advertised.is_certain);
+                let advertised = state.advertiser_of(server).filter(|advertised| advertised.is_certain);
                 match advertised.and_then(|advertised| advertised.broker) {
                     Some(id) => Some(LaneOwner::Broker(state.cluster_at(server).node(id), None)),
                     None => Some(LaneOwner::Server(server)),
@@ -110,7 +106,7 @@ impl LaneOwner {
                 let at = listener.map(|listener| say!(" at {listener}", listener));
                 say!("Broker {id}{at}", id = describe(id, state), at)
             }
-            LaneOwner::Server(server) if state.endpoints.advertised.find(server, &state.names).is_some() => {
+            LaneOwner::Server(server) if state.advertiser_of(server).is_some() => {
                 say!("Broker at {server}", server)
             }
             LaneOwner::Server(server) => say!("Server {server}", server),

@@ -116,7 +116,7 @@ fn related_damage_is_shown_without_verbose() {
     }
     let brief = report(&scenario).to_string();
     assert!(
-        related_lines(&brief)[0].ends_with("and continued without retrying."),
+        related_lines(&brief)[0].ends_with("and continued without retrying the batch."),
         "{brief}"
     );
 }

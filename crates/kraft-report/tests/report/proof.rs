@@ -27,7 +27,7 @@ fn a_rejoin_loop_counts_and_shows_the_requests_to_leave() {
         Consumer worker-1 left group billing and rejoined it 3 times in 27 s
         130 | LeaveGroup v1 request, group billing | Consumer drops out of its group
         132 | LeaveGroup v1 response | LeaveGroup v1 response
-        223 | JoinGroup v5 request, group billing | Likely: Consumer has to rejoin its group because it polls too late
+        223 | JoinGroup v5 request, group billing | Likely: Consumer keeps leaving and rejoining, likely because it polls too late
         224 | JoinGroup v5 response | JoinGroup v5 response
         303 | LeaveGroup v1 request, group billing | Consumer drops out of its group
         304 | LeaveGroup v1 response | LeaveGroup v1 response

@@ -122,11 +122,7 @@ impl State {
             return false;
         };
         let server = Endpoint { host, port };
-        let is_advertised = self
-            .endpoints
-            .advertised
-            .find(server, &self.names)
-            .is_some_and(|broker| broker.is_certain);
+        let is_advertised = self.advertiser_of(server).is_some_and(|broker| broker.is_certain);
         // TLS at an advertised address is reported from the survey.
         self.endpoints.servers.get(server).is_kafka
             || (is_advertised && self.endpoints.survey.tls.get(&address).is_none())

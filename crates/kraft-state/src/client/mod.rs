@@ -40,8 +40,8 @@ pub struct Client {
     pub bootstrap: Option<BootstrapAttempts>,
     /// The group membership, if the client has sent a request to a group.
     pub membership: Option<Membership>,
-    /// The client library, according to the last ApiVersions request.
-    pub(crate) library: Library,
+    /// The client library, according to the last ApiVersions request; `None` if none was captured.
+    pub(crate) library: Option<Library>,
     /// The brokers in the last Metadata response.
     pub brokers: Option<BrokerList>,
     /// The response with those brokers.
@@ -410,11 +410,12 @@ impl State {
         proven.unwrap_or_else(|| ClientRole::of_client_id(key.id, &self.names))
     }
 
-    /// The library of a client. An unknown client counts as the Java client.
+    /// The library of a client, according to its ApiVersions request or else its client id. If neither tells, it counts
+    /// as the Java client.
     pub fn library_of(&self, client: ClientKey) -> Library {
-        self.clients
-            .get(client)
-            .map(|client| client.library)
+        let announced = self.clients.get(client).and_then(|client| client.library);
+        announced
+            .or_else(|| Library::detect(&self.names.bytes(client.id?)))
             .unwrap_or_default()
     }
 

@@ -228,7 +228,7 @@ pub(crate) fn on_init_producer_id_response(facts: &Facts, state: &mut State) {
     }
     client.has_producer_id_or_coordinator = true;
 
-    let Some(transactional_id) = state.connections.request_ids.transactional_id(facts.request) else {
+    let Some(transactional_id) = state.connections.request_ids.first(NameKind::Id, facts.request) else {
         return;
     };
     client.transaction_end = facts.id;

@@ -60,7 +60,7 @@ impl QuorumUpdater<'_> {
     /// Records which nodes a request shows to be controllers. Returns the data to keep until the response.
     fn identify_from_request(&mut self) -> PendingQuorumRequest {
         use QuorumContent::{BeginEpoch, EndEpoch, RegistrationRequest, VoteRequest};
-        let request = self.message.to_pending(&self.state.names);
+        let request = self.message.to_pending(self.facts.message, &self.state.names);
         // Only controllers send these requests, and only to each other.
         if !matches!(
             self.message.content,

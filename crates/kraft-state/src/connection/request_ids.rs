@@ -56,9 +56,9 @@ impl RequestIds {
         own.map(|(_, name)| *name)
     }
 
-    /// The transactional id of a request. Returns `None` if it has none, or was not captured.
-    pub fn transactional_id(&self, request: Option<PduId>) -> Option<Name> {
-        self.of_request(request?).find(|id| id.kind() == NameKind::Id)
+    /// The first id of this kind in a request. Returns `None` if it has none, or was not captured.
+    pub fn first(&self, kind: NameKind, request: Option<PduId>) -> Option<Name> {
+        self.of_request(request?).find(|id| id.kind() == kind)
     }
 
     /// Evicts the ids of all requests that are not in `needed`.

@@ -1,18 +1,19 @@
 //! Updates the session of a connection from ApiVersions and SASL authentication.
 
+use kraft_protocol::views::{ApiVersionsRequest, View};
+
 use super::session::SaslTurn;
 use super::update_role;
 use crate::State;
 use crate::facts::{ApiVersions, Facts, Library, SaslStep, raft_node_id, versions};
 use crate::occurrences::Occurrences;
-use kraft_protocol::views::{ApiVersionsRequest, View};
 
 /// Applies an ApiVersions request, which may name the client's software (KIP-511).
 pub(crate) fn on_api_versions_request(facts: &Facts, request: ApiVersionsRequest, state: &mut State) {
     let software = versions::client_software(request, &state.names);
     let software_name = software.map(|software| state.names.bytes(software.name));
     let client_id = facts.client.id.map(|id| state.names.bytes(id)).unwrap_or_default();
-    let library = Library::detect(software_name.as_deref(), &client_id);
+    let library = Library::detect(software_name.as_deref().unwrap_or(&client_id)).unwrap_or(Library::Other);
 
     if let Some(node) = raft_node_id(&client_id) {
         state.record_node_id(facts.client.host, node);
@@ -22,7 +23,7 @@ pub(crate) fn on_api_versions_request(facts: &Facts, request: ApiVersionsRequest
     let is_fallback = software.is_none() && state.connection(facts.connection).session.has_sent_api_versions;
     if let Some(client) = state.clients.all.get_mut(&facts.client) {
         if !is_fallback {
-            client.library = library;
+            client.library = Some(library);
         }
     }
 

@@ -103,7 +103,7 @@ impl AdvertisedListeners {
     }
 
     /// Finds the broker that advertises, or may advertise, the address of `server`. Returns `None` if no broker can.
-    pub fn find(&self, server: Endpoint, names: &NameTable) -> Option<AdvertisedBroker> {
+    pub(super) fn find(&self, server: Endpoint, names: &NameTable) -> Option<AdvertisedBroker> {
         if let Some((broker, _)) = self.brokers.get(&server) {
             return Some(AdvertisedBroker {
                 address: server,

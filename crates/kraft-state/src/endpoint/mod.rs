@@ -82,10 +82,26 @@ impl State {
             || host.is_some_and(|host| self.endpoints.servers.get(Endpoint { host, port }).is_kafka)
     }
 
+    /// The broker that advertises `server`: by its address, by its host name from DNS or TLS, or else by its port
+    /// alone. Returns `None` if no broker can.
+    pub fn advertiser_of(&self, server: Endpoint) -> Option<AdvertisedBroker> {
+        let advertised = &self.endpoints.advertised;
+        let by_name = || {
+            let (Endpoint { host, .. }, _) = advertised.find_name(&self.names.bytes(self.host_name_of(server)?))?;
+            advertised
+                .find(Endpoint { host, ..server }, &self.names)
+                .filter(|found| found.is_certain)
+        };
+        match advertised.find(server, &self.names)? {
+            found if found.is_certain => Some(found),
+            guess => by_name().or(Some(guess)),
+        }
+    }
+
     /// The id of the node that listens at an address: it advertises the address, or is the only one that fetches from that
     /// host. Returns `None` if the capture does not tell.
     pub fn node_at(&self, address: Endpoint) -> Option<i32> {
-        let advertised = self.endpoints.advertised.find(address, &self.names);
+        let advertised = self.advertiser_of(address);
         if let Some(advertised) = advertised.filter(|advertised| advertised.is_certain) {
             return advertised.broker;
         }
@@ -102,7 +118,7 @@ impl State {
     /// may have received the advertised address. This check is needed because an advertised host name matches any IP
     /// address with the same port.
     pub fn advertised_to(&self, client_host: Name, server: Endpoint) -> Option<AdvertisedBroker> {
-        let found = self.endpoints.advertised.find(server, &self.names)?;
+        let found = self.advertiser_of(server)?;
         let may_know =
             self.path_facts(client_host, server).has_advertised || is_loopback(&self.names.bytes(client_host));
         if may_know { Some(found) } else { None }
@@ -111,6 +127,6 @@ impl State {
     /// Whether the traffic shows that an address is a broker's, whatever its port suggests.
     pub fn is_broker_address(&self, address: Endpoint) -> bool {
         let server = self.endpoints.servers.get(address);
-        !server.is_controller && (server.is_broker || self.endpoints.advertised.find(address, &self.names).is_some())
+        !server.is_controller && (server.is_broker || self.advertiser_of(address).is_some())
     }
 }

@@ -41,6 +41,9 @@ pub struct Server {
     pub is_kafka_4: bool,
     /// Whether the server has responded without TLS.
     pub is_plaintext: bool,
+    /// Whether a TLS connection that cannot be decrypted has failed at a request that followed a response. A client only
+    /// sends that request after a real response, which its length alone cannot tell from a session ticket.
+    pub has_failed_after_response: bool,
     /// Whether the server has responded on a connection that began with a PROXY protocol header.
     pub accepts_proxy_header: bool,
     /// The last cluster id that the server has accepted, and the PDU that shows it: a quorum response, or an accepted

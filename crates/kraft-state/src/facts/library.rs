@@ -37,15 +37,13 @@ const MARKERS: [(&str, Library); 10] = [
 ];
 
 impl Library {
-    /// Detects the library from the software name in ApiVersions (KIP-511). The client id is only used as a hint if
-    /// there is no software name.
-    pub(crate) fn detect(software: Option<&[u8]>, client_id: &[u8]) -> Library {
-        let text = software.unwrap_or(client_id);
+    /// Detects the library from the software name in ApiVersions (KIP-511), or from a default client id.
+    pub(crate) fn detect(name: &[u8]) -> Option<Library> {
         for (marker, library) in MARKERS {
-            if text.windows(marker.len()).any(|window| window == marker.as_bytes()) {
-                return library;
+            if name.windows(marker.len()).any(|window| window == marker.as_bytes()) {
+                return Some(library);
             }
         }
-        Library::Other
+        None
     }
 }

@@ -79,7 +79,7 @@ pub fn first_address(message: StructView<'_>) -> Option<BrokerAddress<'_>> {
 pub(crate) fn lookup_key(message: StructView, names: &NameTable) -> Option<Name> {
     let (kind, key) = match Body::new(message) {
         Body::MetadataRequest(request) => (NameKind::Topic, only_element(request.topics())?.name()?),
-        Body::FindCoordinatorRequest(request) => coordinator_key(request)?,
+        Body::FindCoordinatorRequest(request) => coordinator_keys(request).next()?,
         Body::OffsetFetchRequest(request) => (NameKind::Group, only_group(request)?),
         _ => return None,
     };
@@ -115,13 +115,6 @@ pub(crate) fn coordinator_keys(request: FindCoordinatorRequest<'_>) -> impl Iter
         Some(_) => None,
     };
     requested_keys(request).filter_map(move |key| Some((kind?, key)))
-}
-
-/// The first key in a FindCoordinator request, and whether it names a group or something else.
-fn coordinator_key(request: FindCoordinatorRequest<'_>) -> Option<(NameKind, &[u8])> {
-    coordinator_keys(request)
-        .next()
-        .or_else(|| Some((NameKind::Id, requested_keys(request).next()?)))
 }
 
 /// The topic that a field names, by name or by id. An id whose name is unknown stands in for the name.

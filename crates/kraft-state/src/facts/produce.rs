@@ -29,7 +29,8 @@ pub struct ProduceInfo {
     pub is_large: bool,
     /// The largest batch; `None` unless the request is large and was captured completely.
     pub largest_batch: Option<BatchSize>,
-    /// The newest timestamp in the first batch, if it is so old that the default retention deletes the records soon.
+    /// The newest timestamp in the first batches of all partitions, if it is so old that the default retention deletes
+    /// the records soon.
     pub(crate) expired_timestamp: Option<Timestamp>,
     /// The number of records in the request.
     pub records: u32,
@@ -59,7 +60,10 @@ impl ProduceInfo {
         }
 
         let first_batch = facts.partitions.first().and_then(PartitionEntry::first_batch);
-        let newest_timestamp = first_batch.and_then(|batch| record_timestamp(batch.max_timestamp()?));
+        let first_batches = facts.partitions.iter().filter_map(PartitionEntry::first_batch);
+        let newest_timestamp = first_batches
+            .filter_map(|batch| record_timestamp(batch.max_timestamp()?))
+            .max();
         let transactional_id = request.transactional_id().filter(|id| !id.is_empty());
         let is_large = facts.length >= LARGE_REQUEST;
         ProduceInfo {

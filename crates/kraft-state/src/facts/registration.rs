@@ -6,7 +6,7 @@ use kraft_protocol::bytes::{ByteRange, FoundValue};
 use kraft_protocol::schema::values::{SECURITY_PROTOCOLS, enum_name};
 use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable};
 use kraft_protocol::views::{
-    BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerListeners, BrokerRegistrationRequest, View,
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest, NodeListeners, View,
     broker_registration_request,
 };
 use smallvec::SmallVec;
@@ -30,8 +30,8 @@ pub struct RegistrationOrigin {
 }
 
 /// The first listener of a broker, which other brokers use. Returns `None` if there is none or it has no host.
-pub(super) fn first_listener(broker: BrokerListeners, names: &NameTable) -> Option<Endpoint> {
-    let listener = broker.listeners().next()?;
+pub(super) fn first_listener(node: NodeListeners, names: &NameTable) -> Option<Endpoint> {
+    let listener = node.listeners().next()?;
     let host = listener.host().filter(|host| !host.is_empty())?;
     Some(Endpoint {
         host: names.intern(NameKind::Host, host),

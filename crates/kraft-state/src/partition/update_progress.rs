@@ -238,6 +238,13 @@ fn record_start(
             .get_or_insert(Box::new(StartAtEnd { response, skipped }));
     }
 
+    // A consumer also looks up its offsets after each rebalance, but only a restart gives it a new connection.
+    if progress
+        .last_fetch
+        .is_some_and(|last| last.connection == facts.connection)
+    {
+        return;
+    }
     // An application may store its offsets elsewhere, and then starts at another offset than the committed one.
     let starts_at_committed = resuming.committed.is_none_or(|offset| offset == fetched.fetch_offset);
     if starts_at_committed && fetched.data_end.is_some() {

@@ -157,7 +157,7 @@ fn may_be_dual_write(inbound: &WatchedRequest, outbound: &WatchedRequest, state:
         return false;
     }
     let servers = [inbound.server, outbound.server];
-    let is_advertised = |server: &Endpoint| state.endpoints.advertised.find(*server, &state.names).is_some();
+    let is_advertised = |server: &Endpoint| state.advertiser_of(*server).is_some();
     match servers.map(|server| state.endpoints.cluster_of_server(server)) {
         [Some(one), Some(other)] => one != other || (has_same_sender && servers.iter().all(is_advertised)),
         _ => has_same_sender && !state.connection(outbound.connection).transport.gaps.lacks_start,

@@ -12,7 +12,7 @@ rules! {
     /// Fires when a request that a broker forwarded in an Envelope gets NOT_CONTROLLER, no forwarded request gets a
     /// different response for a sustained period, and the broker then sends a heartbeat to another controller.
     problem FORWARDING_STUCK = "forwarding_stuck", Warn, Sequence,
-        "Broker does not forward requests to the new leader", can_end;
+        "Broker is not seen forwarding requests to the new leader", can_end;
 }
 
 /// Ends the episodes of the brokers that forward requests again.
@@ -28,6 +28,10 @@ pub(super) fn forwarding_stuck(context: &Context, out: &mut Recorder) {
     ) else {
         return;
     };
+    let rejected_at = context.state.capture.pdus.frame_ref(forward.request);
+    if rejected_at.is_some_and(|since| !context.state.would_show(context.facts.client.into(), since)) {
+        return;
+    }
     if context.facts.now - forward.began >= STALE && forward.server != context.facts.server {
         let api = context
             .state
@@ -36,8 +40,13 @@ pub(super) fn forwarding_stuck(context: &Context, out: &mut Recorder) {
             .forwarded_api(forward.request)
             .and_then(|(key, _)| schema::api(key));
         let such = api.map(|api| say!(", such as {api}", api = api.name));
-        let cause = say!("Broker {id} no longer forwards admin requests{such}", id, such);
-        let remedy = "It got NOT_CONTROLLER, and was not seen forwarding to the leader. Restart the broker";
+        let cause = say!(
+            "Broker {id} was not seen forwarding admin requests to the new leader{such}",
+            id,
+            such
+        );
+        let remedy =
+            "Its last attempt got NOT_CONTROLLER. If admin requests to this broker keep timing out, restart it";
         let finding = FORWARDING_STUCK
             .says(cause, remedy)
             .citing(forward.request)

@@ -12,7 +12,7 @@ use crate::{Argument, Finding, LIKELY, Recorder, rules, say};
 rules! {
     /// Fires when the broker epoch in a BrokerHeartbeat request differs from the one in that broker's last accepted
     /// registration in the capture. It is harmless if the capture has missed a later registration.
-    note STALE_EPOCH = "stale_epoch", Warn, Sequence, "Heartbeat with an outdated broker epoch", can_end;
+    note STALE_EPOCH = "stale_epoch", Warn, Sequence, "Heartbeat with another broker epoch than the captured registration", can_end;
     /// Fires when a BrokerHeartbeat request lists a log directory as offline that the broker's previous heartbeat, if
     /// any, did not. The directory may have failed before the capture began.
     problem LOG_DIR_OFFLINE = "log_dir_offline", Warn, Request, "Log directory has failed";
@@ -117,7 +117,8 @@ fn stale_broker_epoch(context: &Context) -> Finding {
         }
         (Some(given), Some(_)) => {
             let cause = say!(
-                "Broker {id} uses an old epoch: either an older process sent this heartbeat, or the broker missed its new epoch",
+                "Broker {id} uses an epoch that the controller rejects, and that is not the one of its last captured \
+                 registration",
                 id
             );
             EPOCH_UNKNOWN.at(place, cause, "").citing(given.response).once_per(key)

@@ -25,7 +25,7 @@ pub(super) fn migration_waits(context: &Context, out: &mut Recorder) {
     let Some((seen, began)) = waiting else { return };
     // The controller begins as soon as all ZooKeeper brokers have registered.
     if context.facts.now - began >= MAX_NORMAL_WAIT {
-        let cause = "Migration from ZooKeeper has not begun: the controller waits for brokers that have not registered";
+        let cause = "Migration from ZooKeeper has not begun: the cluster stays in the pre-migration state";
         let remedy = "The controller's log says what it waits for. All ZooKeeper brokers have to register: restart \
             those that lack zookeeper.metadata.migration.enable=true with that setting, one at a time";
         out.report(MIGRATION_PENDING.says(cause, remedy).citing(seen).once());

@@ -89,7 +89,8 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
             target,
             often = Extent::HowOften
         );
-        let remedy = "Unless the broker was restarted or the partition reassigned, check the broker for pauses, and its link to the leader";
+        let remedy = "Unless the broker was restarted or the partition reassigned, check the broker for pauses, and \
+            its link to the leader";
 
         let failure = Failure::new(&ISR_FLAPS, at).saying(text, remedy).in_cluster(cluster);
         out.past_failure(partition, failure.separate_for(broker).setback());

@@ -39,7 +39,7 @@ rules! {
     /// Fires when a controller rejects a BrokerRegistration request with DUPLICATE_BROKER_REGISTRATION, unless the
     /// capture shows both the registration and the completed controlled shutdown of the previous process. A broker that
     /// restarts after a crash gets this error until its old session expires.
-    cause DUPLICATE_REGISTRATION = "duplicate_registration", Error, Response, "Broker id is in use by another process";
+    cause DUPLICATE_REGISTRATION = "duplicate_registration", Error, Response, "Broker id has an unexpired session of another process";
     event SESSION_NOT_EXPIRED = "session_not_expired", Note, Response,
         "Stopped broker's session has not expired yet";
     /// Fires when a controller rejects a BrokerRegistration request with BROKER_ID_NOT_REGISTERED, whether or not the

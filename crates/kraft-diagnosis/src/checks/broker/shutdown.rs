@@ -58,12 +58,16 @@ pub(super) fn takes_long(context: &Context, out: &mut Recorder) {
     };
     if context.facts.now - since >= MAX_NORMAL_WAIT {
         let id = broker_id(context);
-        let cause = say!(
-            "Broker {id} is still waiting to shut down: partition leaders are being moved, or another broker is \
-                 behind in the metadata log",
-            id
-        );
-        let finding = SHUTDOWN_TAKES_LONG.at(place, cause, "").citing(first).once_per(first);
+        let cause = say!("Broker {id} is still waiting for permission to shut down", id);
+        let finding = SHUTDOWN_TAKES_LONG
+            .at(
+                place,
+                cause,
+                "Check whether its partition leaders are still being \
+            moved, or another broker is behind in the metadata log",
+            )
+            .citing(first)
+            .once_per(first);
         out.report(finding);
     }
 }

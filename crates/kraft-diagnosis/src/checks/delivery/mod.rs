@@ -3,9 +3,9 @@
 mod position;
 mod producer;
 pub(crate) mod reader;
-mod standstill;
+pub(super) mod standstill;
 pub(crate) mod stuck;
-mod transactions;
+pub(super) mod transactions;
 mod truncation;
 
 use kraft_protocol::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_RESPONSE};

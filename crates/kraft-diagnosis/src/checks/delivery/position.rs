@@ -30,11 +30,11 @@ rules! {
     problem WAITS_AT_END = "waits_at_end", "New group has skipped the existing records, and receives none";
     /// Fires when a group reads records again because it has no committed offset, as in `read_again`, and the capture
     /// has no commit attempt by that group. The earlier consumer may also have stopped before its first commit was due.
-    cause NEVER_COMMITS = "never_commits", "Group never commits offsets";
+    cause NEVER_COMMITS = "never_commits", "Group likely never commits offsets";
     /// Fires when a group repeatedly commits the offset of the last record it received, never the one after, and then
     /// stays at that record or reads it again. An application that holds each record back until the next one arrives
     /// looks the same.
-    cause COMMITS_ONE_SHORT = "commits_one_short", "Group's commits are off by one";
+    cause COMMITS_ONE_SHORT = "commits_one_short", "Group's commits are likely off by one";
     event CONSUMER_LAG_GROWING = "consumer_lag_growing", Note, Sequence, "Consumer lag is growing", observation;
     /// Fires when OffsetFetch returns no committed offset for a partition, and the consumer asks ListOffsets for the
     /// latest offset and starts fetching above the log start offset. This is the intended behavior of
@@ -231,7 +231,7 @@ fn read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder)
     let group = resuming.group;
     let target = fetched.target;
     let text = say!(
-        "Group {group} has no committed offset for {target}, so a new consumer has read {records} again",
+        "Group {group} has no committed offset for {target}, so a consumer went back to read up to {records} again",
         group,
         target,
         records = counted(end.abs_diff(fetched.fetch_offset), "record")

@@ -25,11 +25,11 @@ rules! {
     /// Fires when a batch is rejected with a non-retriable error other than OUT_OF_ORDER_SEQUENCE_NUMBER or
     /// UNKNOWN_PRODUCER_ID, is not seen again, and the producer has later records for that partition acknowledged. The
     /// application may have handled the error, for example with a dead letter topic.
-    problem RECORDS_DROPPED = "records_dropped", "Producer has dropped rejected records";
+    problem RECORDS_DROPPED = "records_dropped", "Producer goes on without resending a rejected batch";
     /// Fires when a producer's first successful Produce request for a partition begins with a batch whose timestamps
     /// are older than the default `retention.ms`, and the log start offset moves past the offset it was given during
     /// the capture. DeleteRecords or `retention.bytes` can have the same effect.
-    problem RECORDS_EXPIRED = "records_expired", "Records were deleted soon after they were produced";
+    problem RECORDS_EXPIRED = "records_expired", "Records were produced and then deleted during the capture";
     /// Fires when a producer resends a batch that has no producer id, although the first attempt reached the server and
     /// was not seen to be rejected, as in `records_duplicated`. This is harmless if consumers tolerate duplicates.
     cause RETRY_WITHOUT_IDEMPOTENCE = "retry_without_idempotence", "Producer retries without idempotence";
@@ -38,7 +38,7 @@ rules! {
     /// deleted during the capture. Topics with unlimited retention or `message.timestamp.type=LogAppendTime` do not
     /// expire records by these timestamps.
     note OLD_TIMESTAMPS = "old_timestamps",
-        "Records have timestamps older than the retention", severity(Severity::Note);
+        "Records have timestamps older than the default retention", severity(Severity::Note);
     /// Fires when a consumer without a committed offset starts at the log start offset, and that offset is already
     /// beyond records that were produced during the capture. This may be intended with a short retention or
     /// DeleteRecords.
@@ -116,7 +116,7 @@ fn check_dropped((client, target): (ClientKey, TopicPartition), account: &Produc
         let records = records_by_code.entry(code).or_default();
         *records += u64::from(batch.records);
         let text = say!(
-            "{who} had {records} for {target} rejected with {error}, and continued without retrying",
+            "{who} had {records} for {target} rejected with {error}, and continued without retrying the batch",
             who = the_client(client),
             records = counted(*records, "record"),
             target,
@@ -208,7 +208,7 @@ fn check_retention(
     );
     if is_deleted {
         let text = say!(
-            "Records from {client} in {target} were deleted soon after they were produced",
+            "Records from {client} in {target} were produced and then deleted during the capture",
             client,
             target
         );

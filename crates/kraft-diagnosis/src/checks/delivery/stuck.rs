@@ -6,7 +6,7 @@ use foldhash::HashMap;
 use kraft_protocol::decode::schema_registry::is_internal_topic;
 use kraft_protocol::util::{Name, PduRef};
 use kraft_state::facts::{ClientKey, Library, TopicPartition};
-use kraft_state::thresholds::{MAX_NORMAL_WAIT, REPEATED, STALE};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, REPEATED, STALE};
 use kraft_state::{
     BackwardCommits, ClientOccurrences, ConsumedPartition, ConsumerGroup, GroupMember, GroupProgress, LastFetch,
     Occurrences, ReaderId, RecordDefect, RepeatedOffset, Restarts, State,
@@ -32,8 +32,9 @@ rules! {
     /// group, which has committed before, does not advance that offset for much longer than usual. An application that
     /// commits rarely or irregularly looks the same.
     problem COMMITS_STOPPED = "commits_stopped", "Group gets records but no longer commits", state, consequence;
-    /// Fires when consumers of a group repeatedly look up their position with OffsetFetch, start at the same offset and
-    /// receive records, but commit nothing beyond it. A job that rereads the same records on each run without
+    /// Fires when consumers of a group repeatedly look up their position with OffsetFetch, start at the same offset
+    /// on a new connection and receive records, but commit nothing beyond it for a sustained period.
+    /// A job that rereads the same records on each run without
     /// committing looks the same.
     problem CONSUMER_RESTART_LOOP = "consumer_restart_loop", "Consumers keep restarting at the same offset", state;
     /// Fires when a consumer repeatedly goes back to the same offset and receives the same records for a sustained
@@ -44,6 +45,9 @@ rules! {
     /// assignment, error or redirect, while it goes on sending Fetch requests. A partition that is paused on purpose
     /// looks the same.
     problem PARTITION_NOT_FETCHED = "partition_not_fetched", "Consumer owns a partition but does not fetch it", state;
+    /// Fires in place of `group_stuck`, `commits_stopped` and similar rules, if for most of the stall the consumer's host
+    /// had an outage at a broker that the consumer uses, or an open transaction blocked its partition.
+    warning CONSUMER_BLOCKED = "consumer_blocked", "Consumer is stalled during an outage or an open transaction", state, consequence;
     /// Fires when a group successfully commits a lower offset for a partition than in its previous commit at the same
     /// coordinator. A deliberate offset reset, or a seek to reprocess records, looks the same.
     problem OFFSET_REWIND = "offset_rewind", "Group's committed offset moves backward";
@@ -267,7 +271,8 @@ impl Progress<'_> {
             return None;
         }
 
-        if self.state.awaited_by(client, self.state.now - STALE).is_some() {
+        // The text says that the client fetches and could have committed, for at least this long.
+        if self.state.awaited_by(client, self.state.now - patience).is_some() {
             return None;
         }
 
@@ -308,7 +313,9 @@ impl Progress<'_> {
     /// The consumers start at the same offset again and again.
     fn restart_loop(&self) -> Option<(i64, Failure)> {
         let Restarts { starts, client } = **self.progress.restarts.as_ref()?;
-        if !is_still_repeated(&starts.occurrences, client, self.state) {
+        if starts.occurrences.duration() < MIN_SUSTAINED_TIME
+            || !is_still_repeated(&starts.occurrences, client, self.state)
+        {
             return None;
         }
         let text = say!(
@@ -436,7 +443,7 @@ fn not_fetched(
         .recent()
         .find(|(_, member)| !member.is_session_expired(state.now) && owns_it(member))?;
     let text = say!(
-        "{who} in group {group} has not fetched {target} for {seconds} s, while it fetches other partitions",
+        "{who} in group {group} has not fetched {target} for {seconds} s, while it keeps sending Fetch requests",
         who = consumer(client),
         group = name,
         target,

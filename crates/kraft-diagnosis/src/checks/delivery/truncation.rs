@@ -110,7 +110,8 @@ fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
         went_back = if to == 0 { "began again" } else { "ended" },
         to = measured(to)
     );
-    let remedy = "Check that unclean.leader.election.enable is false, and check min.insync.replicas and acks";
+    let remedy = "Unless the topic was deleted and created again, check that unclean.leader.election.enable is \
+        false, and check min.insync.replicas and acks";
     let reason = say!(
         "The log of {target} goes back from offset {from} to {to}",
         target,
@@ -144,7 +145,7 @@ fn are_in_one_cluster(servers: [Endpoint; 2], state: &State) -> bool {
     if let [Some(one), Some(other)] = servers.map(|server| state.endpoints.cluster_of_server(server)) {
         return one == other;
     }
-    let is_advertised = |server: &Endpoint| state.endpoints.advertised.find(*server, &state.names).is_some();
+    let is_advertised = |server: &Endpoint| state.advertiser_of(*server).is_some();
     let clusters: HashSet<Name> = servers
         .iter()
         .flat_map(|server| state.endpoints.possible_clusters(*server))

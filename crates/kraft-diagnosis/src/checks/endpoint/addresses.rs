@@ -365,7 +365,7 @@ fn keeps_asking(context: &Context, client: &Client) -> bool {
         .connections
         .iter()
         .any(|id| *id != facts.connection && !state.connection(*id).is_closed());
-    let advertiser = state.endpoints.advertised.find(facts.server, &state.names);
+    let advertiser = state.advertiser_of(facts.server);
     let is_there = advertiser.is_some_and(|advertiser| advertiser.is_certain || has_second);
     !is_there && (client.has_producer_id_or_coordinator || (client.topic.is_some() && is_in_hurry))
 }

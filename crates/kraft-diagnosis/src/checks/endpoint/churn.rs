@@ -20,8 +20,8 @@ rules! {
     /// cut off by the client in a regular pattern, with a reset or with a response outstanding. A short idle timeout on
     /// the broker or a proxy can look the same.
     problem RECONNECT_LOOP = "reconnect_loop", "Connections of a producer or consumer keep being closed", consequence;
-    /// Fires when a server repeatedly closes successive connections from one host on which it has already responded to
-    /// regular requests, each time with a request outstanding or right after a Produce request with `acks=0`. A proxy
+    /// Fires when a server repeatedly closes successive connections from one host although it responds to
+    /// other regular requests of that client, each time with a request outstanding or right after a Produce request with `acks=0`. A proxy
     /// that closes them looks the same.
     note CLOSED_REPEATEDLY = "connections_closed_repeatedly", Warn, Sequence,
         "Server repeatedly closes working connections", of_connection, observation, can_end;
@@ -29,7 +29,7 @@ rules! {
     /// apart from bootstrap requests, and closes it right away. A script that runs a command-line producer in a loop
     /// looks the same.
     warning CONNECTION_PER_MESSAGE = "connection_per_message", Warn, Sequence,
-        "Producer opens a new connection for each message", of_connection;
+        "Producer opens a new connection for each Produce request", of_connection;
 }
 
 /// Counts a connection of a producer or consumer that ends, although its program goes on.
@@ -148,9 +148,12 @@ fn response_at_close(context: &EventContext, connection: &Connection) -> Option<
 
 /// Counts the working connections that a server closes while a request is under way. Returns the finding, if they are many.
 pub(super) fn on_server_close(context: &EventContext, out: &mut Recorder) -> Option<FindingId> {
-    let connection = context
-        .connection
-        .filter(|connection| connection.usage.first_regular_response.is_some())?;
+    let connection = context.connection?;
+    // A retry has a new connection, on which the failing request may be the first.
+    let mut connections = context.served_connections().chain([connection]);
+    if !connections.any(|served| served.usage.first_regular_response.is_some()) {
+        return None;
+    }
     if context.pending_request().is_none() && !is_closed_after_records(context) {
         return None;
     }
@@ -185,7 +188,7 @@ pub(super) fn on_client_close(context: &EventContext, out: &mut Recorder) -> Opt
         return None;
     }
     let cause = say!(
-        "Producers open a new connection to {server} for each message, for example on {host}",
+        "Producers open a new connection to {server} for each Produce request, for example on {host}",
         server = context.server,
         host = Argument::Party(context.client.host)
     );
@@ -214,10 +217,10 @@ fn describe_closes(context: &EventContext, connection: &Connection) -> Finding {
     let server = context.server;
     let Some(request) = context.pending_request() else {
         let cause = say!(
-            "{server} repeatedly closes connections after records with acks=0, so records are lost",
+            "{server} repeatedly closes connections after records with acks=0, so records may be lost",
             server
         );
-        let remedy = "That is how a broker rejects them. Set acks=1 to get the error, or see the broker log";
+        let remedy = "A broker does this if it rejects them. Set acks=1 to get the error, or see the broker log";
         return CLOSED_REPEATEDLY.says(cause, remedy);
     };
     let (api, version) = request.api;

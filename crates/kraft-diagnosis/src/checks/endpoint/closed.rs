@@ -41,15 +41,15 @@ rules! {
     note REQUEST_TOO_LARGE = "request_too_large", Error, Sequence,
         "Broker closes connections on large requests", of_connection;
     /// Fires when a server repeatedly closes connections without SASL at their first regular request, either after
-    /// responding to the client's ApiVersions or after the short delay typical of a failed authentication. With
-    /// undecrypted TLS, it fires when the server repeatedly closes new connections promptly on one of their first
-    /// requests.
+    /// responding to the client's ApiVersions or after the short delay typical of a failed authentication, unless it serves that client
+    /// without SASL. With undecrypted TLS, it fires when the server repeatedly closes new connections promptly on one
+    /// of their first requests, at least once after it has responded to an earlier one.
     cause SASL_REQUIRED = "sasl_required", Error, Sequence, "Listener likely requires SASL", of_connection, stuck_at(JoinStep::Sasl);
     /// Fires when a server closes a connection without responding to the TLS ClientHello, and either has been seen
     /// speaking plaintext Kafka, or does so repeatedly and appears to be Kafka by its traffic or port. In the second
     /// case, a proxy without a working backend looks the same.
     cause TLS_TO_PLAINTEXT_LISTENER = "tls_to_plaintext_listener", Error, Sequence,
-        "TLS client on a plaintext listener", of_connection;
+        "TLS client is likely on a plaintext listener", of_connection;
     /// Fires when a server closes a new connection that appears to be for Kafka before any response, right after
     /// ApiVersions, or during SASL authentication, and no more specific cause is found. A server that is shutting down,
     /// or a proxy without a backend, can do this.
@@ -185,12 +185,13 @@ fn is_at_raw_token(context: &EventContext) -> bool {
 /// A raw token has no response with an error code (KIP-152), so a broker rejects it by closing the connection.
 fn token_rejected(context: &EventContext) -> Option<Finding> {
     let cause = say!(
-        "SASL authentication of {client} failed at {server}",
+        "SASL authentication of {client} {LIKELY}failed at {server}",
+        LIKELY,
         client = context.client,
         server = context.server
     );
     let remedy = "After SaslHandshake v0, a broker gives no reason. Check user and password, and the broker log";
-    is_at_raw_token(context).then(|| SASL_FAILED.says(cause, remedy))
+    is_at_raw_token(context).then(|| SASL_FAILED.says(cause.likely(), remedy))
 }
 
 /// Whether more than the port shows that a connection is meant for Kafka.
@@ -339,6 +340,7 @@ fn too_old(context: &EventContext) -> Option<Finding> {
         api,
         oldest
     );
+    let cause = if is_kafka_4(context) { cause } else { cause.likely() };
     Some(CLIENT_TOO_OLD.says(cause, remedy))
 }
 
@@ -387,18 +389,16 @@ fn too_large(context: &EventContext, bytes: u32, out: &mut Recorder) -> Option<F
 /// closes the connection at a regular request. A broker that stops closes connections, too, but all at once.
 fn no_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     let (fits, remedy) = if encrypted::is_closed_at_request(context) {
+        let server = context.known_server();
         (
-            context.known_server().accepted_frame > streak.first.frame,
-            "It closes each encrypted connection on the first requests. Set `security.protocol` to SASL_SSL, with \
-             `sasl.mechanism` and a user. Otherwise see the broker log",
+            server.has_failed_after_response && server.accepted_frame > streak.first.frame,
+            "See the server log. If the listener uses SASL_SSL, set `security.protocol` to match, and configure \
+             `sasl.mechanism` and a user",
         )
     } else {
-        let connection = refused(context)?;
         let waited = context.at.time - context.pending_request()?.sent_at;
         (
-            connection.session.mechanism.is_none()
-                && !connection.usage.is_served
-                && is_closed_by_kafka(context, waited),
+            may_lack_sasl(context) && is_closed_by_kafka(context, waited),
             "Set `sasl.mechanism` and `sasl.jaas.config`. Configure `security.protocol` for SASL_SSL if the listener \
              uses TLS, or else for SASL_PLAINTEXT, which sends the authentication unencrypted",
         )
@@ -410,6 +410,14 @@ fn no_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
         client = context.client
     );
     (fits && streak.count >= REPEATED).then(|| SASL_REQUIRED.says(cause.likely(), remedy))
+}
+
+/// Whether a client does not authenticate, and nothing shows that the listener serves it all the same.
+fn may_lack_sasl(context: &EventContext) -> bool {
+    refused(context).is_some_and(|connection| connection.session.mechanism.is_none())
+        && context
+            .served_connections()
+            .all(|connection| connection.session.mechanism.is_some())
 }
 
 /// Whether Kafka itself closes a connection at a request that has `waited` for this time, and not a proxy or a limit.
@@ -469,9 +477,10 @@ fn describe_close(context: &EventContext, step: Step) -> Option<Finding> {
         return Some(CLOSED_WITHOUT_RESPONSE.says(cause, remedy));
     }
     let cause = say!("{server} closed the connection {when}", server, when = step.when());
-    let lacks_sasl = refused(context).is_some_and(|connection| connection.session.mechanism.is_none());
+
     // A controller that stops closes connections like this, too. If it requires SASL, the retries soon show that.
-    let remedy = if lacks_sasl && !context.known_server().is_controller && matches!(step, Step::Request(_)) {
+    let remedy = if may_lack_sasl(context) && !context.known_server().is_controller && matches!(step, Step::Request(_))
+    {
         "See the server log. If the listener requires SASL, set `security.protocol` to match"
     } else {
         FailedStep::new(step, Ending::ByServer).remedy()

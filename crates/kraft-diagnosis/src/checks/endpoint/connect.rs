@@ -40,6 +40,10 @@ rules! {
 /// Where to look if nothing has ever responded at the address of a controller.
 const CHECK_ADDRESS: &str = "Check this address in controller.quorum.voters or controller.quorum.bootstrap.servers";
 
+/// Where to look if the host of a controller refuses connections.
+const CHECK_LISTENER: &str = "Check that the controller is running, and that its listeners setting covers this \
+    address: a listener on localhost cannot be reached at the host's other addresses, and vice versa. Also check \
+    this address in controller.quorum.voters, controller.quorum.bootstrap.servers or advertised.listeners";
 /// The minimum number of refusals for a controller to count as unreachable. Kafka retries within a second.
 const REFUSALS: u32 = 8;
 
@@ -121,8 +125,15 @@ fn only_over_ipv6(context: &EventContext) -> Option<(Sentence, &'static str)> {
     let is_only =
         names.equals(server.host, b"::1") && !context.state.endpoints.servers.has_failed_over_ipv4(server, names);
     (is_only && !context.known_server().is_up).then(|| {
-        let cause = say!("{server} does not accept connections: the client resolves localhost to this IPv6 address", server);
-        (cause, "The broker may listen only on IPv4: use 127.0.0.1 in bootstrap.servers and advertised.listeners. Otherwise it is down")
+        let cause = say!(
+            "{server} does not accept connections: the client resolves localhost to this IPv6 address",
+            server
+        );
+        (
+            cause,
+            "The broker may listen only on IPv4: use 127.0.0.1 in bootstrap.servers and advertised.listeners. \
+            Otherwise check whether it is down",
+        )
     })
 }
 
@@ -255,11 +266,11 @@ fn controller(context: &EventContext, episode: &Episode) -> Option<Finding> {
     if !is_refused || !(is_certain || is_node || !episode.causes.is_empty()) {
         return None;
     }
-    let cause = say!("{server} refused connections (RST): nothing was listening", server);
+    let cause = say!("{server} refused connections (RST)", server);
     let remedy = if is_certain {
         "Check whether this controller was running at the time"
     } else {
-        "Is it down, or is listeners set to localhost? Check its address in controller.quorum.* or advertised.listeners"
+        CHECK_LISTENER
     };
     Some(CONNECTION_REFUSED.says(cause, remedy))
 }
@@ -312,10 +323,7 @@ fn controller_unreachable(context: &EventContext, kind: ServerKind, since: Times
     let remedy = if !is_refused {
         say!("Check that the server has this address, and that no firewall blocks this port")
     } else if !context.known_server().is_up {
-        say!(
-            "Is it down, or are its listeners bound to localhost? {address}",
-            address = CHECK_ADDRESS
-        )
+        CHECK_LISTENER.into()
     } else if context
         .hosts()
         .has_other_controller_responded(server, since, context.at.time)
@@ -375,7 +383,8 @@ fn advertised_over_tls(context: &EventContext, contact: BootstrapContact, streak
             fails,
             first = contact.server_by_name
         );
-        let remedy = "Check advertised.listeners on all brokers: clients must be able to reach each of them. Otherwise that broker is down";
+        let remedy = "Check advertised.listeners on all brokers: clients must be able to reach each of them. \
+            Otherwise check whether that broker is down";
         return Some(ADVERTISED_ADDRESS.says(cause.likely(), remedy));
     } else if server.port == contact.server.port {
         let server = state.clients.encrypted.servers.get(&server).copied().unwrap_or(server);

@@ -20,7 +20,7 @@ use crate::checks::context::{EventContext, NetworkEvent};
 pub(crate) const LOGIN_REQUESTS: u32 = 5;
 
 /// The records of the connection, if it cannot be decrypted and the capture lacks none of them.
-fn session<'a>(context: &EventContext<'a>) -> Option<&'a TlsSession> {
+pub(super) fn session<'a>(context: &EventContext<'a>) -> Option<&'a TlsSession> {
     context.connection?.undecrypted_without_gaps()
 }
 
@@ -82,20 +82,17 @@ pub(crate) fn unanswered_request(context: &EventContext) -> Option<(Endpoint, Ti
     }
 }
 
-/// How long a client has waited for a late ServerHello, or in vain after its first request. A broker responds to both at once.
+/// How long a client has waited in vain after its first request. A broker responds to that at once.
 fn unanswered_at_start(context: &EventContext) -> Option<TimeDelta> {
     let session = session(context).filter(|session| session.has_client_hello && session.responses == 0)?;
-    let late_hello = session.hello_latency.filter(|latency| *latency >= HANG);
-    if *context.event == NetworkEvent::Tls(TlsEvent::Established) {
-        return late_hello;
-    }
+
     // This is only known if both directions were captured.
     context.closed_by_client()?.unacknowledged[context.side as usize]?;
     let is_first = session.hello_latency.is_some() && session.has_short_record;
     let waited = session
         .pending_request
         .map(|request| context.at.time - request.started_at);
-    late_hello.or(waited.filter(|waited| is_first && *waited >= SHORTEST_CONNECT_TIMEOUT))
+    waited.filter(|waited| is_first && *waited >= SHORTEST_CONNECT_TIMEOUT)
 }
 
 /// How long a client has waited for any response to its ClientHello, if that is long enough for a timeout.

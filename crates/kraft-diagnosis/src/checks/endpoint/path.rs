@@ -28,12 +28,12 @@ rules! {
     /// Fires when a request on a previously idle connection gets a reset or no ACK, and the server is not seen to be
     /// down, as in `idle_connection_lost`. A reboot of the broker's host during the idle time looks the same.
     cause IDLE_CONNECTION_DROPPED = "idle_connection_dropped", Warn, Sequence,
-        "Idle connection was dropped between client and broker", of_connection;
+        "Idle connection was likely dropped between client and broker", of_connection;
     /// Fires when a server still accepts new connections, while a large segment of a request on a busy connection is
     /// retransmitted for a sustained period, or more than one connection ends in the middle of a large message. Heavy
     /// packet loss can look the same.
     note MTU_BLACK_HOLE = "mtu_black_hole", Warn, Sequence,
-        "Large packets are lost, but small ones arrive", of_connection, can_end;
+        "Large packets are likely lost, while small ones arrive", of_connection, can_end;
     /// Fires when a request, its first segment, or a TLS ClientHello has waited for a sustained period while TCP
     /// retransmits without getting an ACK. A host that is down, a broken path, and a firewall that drops the connection
     /// all look the same.
@@ -214,7 +214,7 @@ fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder)
         return None;
     }
     let cause = say!(
-        "A request does not reach {server}: TCP keeps retransmitting its first segment",
+        "A request to {server} gets no ACK: TCP keeps retransmitting its first segment",
         server = context.server
     );
     let remedy = if is_large {
@@ -251,12 +251,13 @@ fn why_request_is_lost(context: &EventContext, request: &Exchange<PendingRequest
 
 fn only_small_packets(context: &EventContext) -> Finding {
     let cause = say!(
-        "Large packets between {host} and {server} are lost, but small ones arrive",
+        "Large packets between {host} and {server} are {LIKELY}lost, but small ones arrive",
+        LIKELY,
         host = context.client.host,
         server = context.server
     );
     let remedy = "Check the MTU of all links in between (VPN, tunnel, overlay network), and let ICMP through firewalls";
-    MTU_BLACK_HOLE.says(cause, remedy)
+    MTU_BLACK_HOLE.says(cause.likely(), remedy)
 }
 
 fn lost_when_idle(context: &EventContext) -> Finding {

@@ -287,7 +287,7 @@ impl FailedStep {
             (Step::LateHandshake, _) => "Check the server's load and its log, and the network in between",
             (Step::ClientHello, _) => "Check that this listener uses TLS, and see the server log",
             (Step::ApiVersions, Ending::ByServer) => "Find out which program listens there, and see its log",
-            (Step::Sasl, Ending::ByServer) => "See the server log for the reason",
+            (Step::Sasl, Ending::ByServer) => "See the server log",
             (Step::SaslToken, _) => "See the client log",
             (Step::Sasl, _) => {
                 "Check the server's load, and the service that verifies credentials (LDAP, OAuth, Kerberos)"

@@ -4,24 +4,54 @@ use kraft_net::Certificate;
 use kraft_net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
 use kraft_protocol::util::{Endpoint, NameKind, Timestamp};
 use kraft_state::Connection;
+use kraft_state::thresholds::HANG;
 
+use super::encrypted;
 use super::step::{Ending, FailedStep, Step};
 use crate::checks::context::{EventContext, NetworkEvent};
+use crate::episode::Detail;
+use crate::open_episode::{FailureSink, any_of};
+use crate::sentence::Extent;
 use crate::{Argument, Component, Finding, Recorder, Sentence, rules, say};
 
 rules! {
     /// Fires when either side aborts a TLS handshake with an alert or by closing the connection. A client that just
     /// closes, without an alert, does not count if it was kept waiting or its host has completed another handshake.
     cause TLS_HANDSHAKE_FAILED = "tls_handshake_failed", Warn, Sequence, "TLS handshake failed", of_connection;
+    /// Fires when a TLS handshake succeeds, but the ServerHello came many seconds after the ClientHello. The delay may be
+    /// in the network rather than the server.
+    warning TLS_HANDSHAKE_SLOW = "tls_handshake_slow", "TLS handshake takes many seconds", consequence;
     event TLS_UNREADABLE = "tls_unreadable", Note, Undecoded,
         "Encrypted connections cannot be read without their secrets", of_connection;
 }
 
-/// Checks whether an event shows a connection that cannot be decrypted.
+/// Checks whether an event shows a slow handshake, or a connection that cannot be decrypted.
 pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
-    if let NetworkEvent::Tls(TlsEvent::Undecrypted { has_start }) = context.event {
-        unreadable(context, *has_start, out);
+    match context.event {
+        NetworkEvent::Tls(TlsEvent::Undecrypted { has_start }) => unreadable(context, *has_start, out),
+        NetworkEvent::Tls(TlsEvent::Established) => slow_handshake(context, out),
+        _ => {}
     }
+}
+
+fn slow_handshake(context: &EventContext, out: &mut Recorder) {
+    let latency = encrypted::session(context).and_then(|session| session.hello_latency);
+    let Some(latency) = latency.filter(|latency| *latency >= HANG) else {
+        return out.recovery(context.endpoint(), Detail::Whole, any_of(&[&TLS_HANDSHAKE_SLOW]));
+    };
+    let text = say!(
+        "The TLS handshake with {server} is slow: {host} waited for the ServerHello ({often}, {last_for} {latency})",
+        server = context.server,
+        host = context.host(),
+        often = Extent::HowOften,
+        last_for = Extent::LastFor,
+        latency = Argument::Time(latency)
+    );
+    let remedy = "Check the server's load, its reverse DNS lookups of client addresses, and the network in between";
+    out.failure(
+        context.endpoint(),
+        context.failure(&TLS_HANDSHAKE_SLOW).saying(text, remedy),
+    );
 }
 
 /// Reports a connection that cannot be decrypted. That is not a problem, but it explains why no messages are shown.
@@ -74,7 +104,8 @@ fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence)
             Some(words) => return words,
             None => (
                 say!("{server} rejects the certificate of {client}", server, client),
-                "The server log has the reason",
+                "Check that the server's truststore has its CA, that it is valid today, and that its extended key \
+                 usage allows clientAuth",
             ),
         },
         TlsFailureCause::NoClientCertificate => (

@@ -30,8 +30,8 @@ rules! {
     /// poll that it allows. Requests that wait for a rebalance, and connections on which the capture may have missed
     /// the response, do not count.
     problem NO_RESPONSE = "no_response", "Request has no response at the end of the capture", outage;
-    /// Fires when a client on an undecrypted TLS connection gives up waiting for its first response, gets a very late
-    /// ServerHello, or sends again or reconnects after a request has long gone unanswered. Requests and responses are
+    /// Fires when a client on an undecrypted TLS connection gives up waiting for its first response,
+    /// or sends again or reconnects after a request has long gone unanswered. Requests and responses are
     /// inferred from the sizes and timing of TLS records.
     problem ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response", outage;
     /// Fires when a client, over a sustained period, keeps closing working connections with a request outstanding that
@@ -42,7 +42,7 @@ rules! {
     /// ClientHello or encrypted request goes unanswered for long or repeatedly. A network failure after the ACK, or a
     /// proxy with a dead backend, looks the same.
     note BROKER_HANGS = "broker_hangs", Warn, Sequence,
-        "Broker receives requests but does not respond", of_connection, can_end, observation, outage;
+        "Requests are acknowledged by TCP, but get no response", of_connection, can_end, observation, outage;
     /// Fires when a controller, or a server on the controller port, repeatedly accepts connections over a sustained
     /// period but sends nothing in response to their first data before the client closes them. A proxy with an
     /// unreachable backend can look the same.
@@ -57,7 +57,7 @@ rules! {
     /// request for a while but before the response is late, as with a long poll or JoinGroup. In between, it gets no
     /// response for that API from that broker.
     cause TIMEOUT_TOO_SHORT = "request_timeout_too_short", Warn, Sequence,
-        "Client times out before the broker can respond", of_connection, observation;
+        "Client keeps giving up before the response is due", of_connection, observation;
 }
 
 /// The findings about an endpoint that explain any missing response there.
@@ -247,7 +247,7 @@ fn hangs(context: &EventContext) -> Option<Finding> {
         )
     } else {
         say!(
-            "{server} receives {api} requests but does not respond to them in time",
+            "{server} does not respond to {api} requests in time, although TCP acknowledges them",
             server,
             api
         )
@@ -335,7 +335,7 @@ fn why_abandoned(context: &EventContext, streak: Occurrences) -> Option<Finding>
         return Some(REQUEST_ABANDONED.says(cause, why_late(call)));
     } else if streak.count >= REPEATED && streak.duration() >= STALE {
         let cause = say!(
-            "{who} times out on each {api} request after {seconds} s, before {server} responds",
+            "{who} keeps giving up its {api} request after {seconds} s, before {server} responds",
             who,
             api,
             seconds,
@@ -347,7 +347,7 @@ fn why_abandoned(context: &EventContext, streak: Occurrences) -> Option<Finding>
                 wait
             )
         } else {
-            say!("Raise `request.timeout.ms`")
+            say!("If its log shows timeouts, raise `request.timeout.ms`")
         };
         return Some(TIMEOUT_TOO_SHORT.says(cause, remedy));
     }

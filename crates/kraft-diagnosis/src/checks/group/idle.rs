@@ -33,7 +33,7 @@ rules! {
     /// Fires when a consumer sends Heartbeat v0 to a Kafka 4 broker and has sent ListOffsets v1, both typical of Kafka
     /// 0.10 clients, but still no Fetch some time later. Such a consumer with paused partitions looks the same.
     note NO_COMMON_VERSION = "no_common_version", Warn, Sequence,
-        "Consumer supports no version of Fetch that Kafka 4 accepts";
+        "Consumer likely supports no version of Fetch that Kafka 4 accepts";
 }
 
 /// Checks whether a member has a partition after a successful response.

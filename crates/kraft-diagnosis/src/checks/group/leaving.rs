@@ -38,7 +38,7 @@ rules! {
     /// Fires when a consumer repeatedly leaves its group without giving a reason, each time after being a member for at
     /// least its `max.poll.interval.ms`, and rejoins on the same connection. An application that unsubscribes and
     /// subscribes again looks the same.
-    note REJOIN_LOOP = "rejoin_loop", Warn, Sequence, "Consumer has to rejoin its group because it polls too late", can_end;
+    note REJOIN_LOOP = "rejoin_loop", Warn, Sequence, "Consumer keeps leaving and rejoining, likely because it polls too late", can_end;
     /// Fires when a member has sent nothing to its group for longer than its session timeout, and then gets
     /// UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH, or is missing from the group leader's JoinGroup response without
     /// having closed its connection.
@@ -52,7 +52,7 @@ rules! {
     /// Fires when a member has closed its connection to the coordinator without leaving the group, and is missing from
     /// the group leader's JoinGroup response after its session timeout. Static members and Kafka Streams applications
     /// shut down this way by design.
-    note MEMBER_EXITED = "member_exited", Note, Sequence, "Consumer exited without leaving its group";
+    note MEMBER_EXITED = "member_exited", Note, Sequence, "Consumer disconnected without leaving its group";
 }
 
 /// Checks a request of a consumer.
@@ -252,7 +252,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 
 /// Whether the consumer of an episode is now a stable member of its group.
 pub(super) fn is_settled(episode: &Episode, state: &State) -> bool {
-    let client = episode.failure.attributes.client.or(episode.component.client());
+    let client = episode.client();
     client
         .and_then(|client| membership(client, state))
         .is_some_and(|membership| membership.is_stable(state.now))
@@ -290,7 +290,7 @@ fn why_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut R
 
     // Kafka Streams and static members end like this on purpose, and so does each program that is killed.
     let text = say!(
-        "{who} exited without leaving group {group}, so its partitions waited for the session timeout{limit}",
+        "{who} disconnected without leaving group {group}, so its partitions waited for the session timeout{limit}",
         who = member_of(group, client, context.state),
         group,
         limit = shown(member.timeouts.session)

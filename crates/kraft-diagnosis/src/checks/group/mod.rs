@@ -1,6 +1,6 @@
 //! A group works if its rebalances end, its members have partitions and fetch them, and each partition has a member.
 
-mod idle;
+pub(super) mod idle;
 mod leaving;
 mod rebalances;
 mod silent;

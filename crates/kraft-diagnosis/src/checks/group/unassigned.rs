@@ -238,7 +238,7 @@ impl WrittenPartitions {
     }
 }
 
-/// A group whose last member has exited without leaving.
+/// A group whose last member has disconnected without leaving.
 struct Abandoned<'a> {
     group: Name,
     member: &'a GroupMember,
@@ -280,7 +280,8 @@ impl<'a> Abandoned<'a> {
     /// The failure at the end of the capture.
     fn until_end(&self) -> Failure {
         let text = say!(
-            "Group {group} has no consumer left: {client} exited without leaving (last request {seconds} s ago), and records are still produced to {target}",
+            "Group {group} has no consumer left in the capture: {client} disconnected without leaving (last request \
+             {seconds} s ago), and records are still produced to {target}",
             group = self.group,
             client = self.member.client,
             seconds = Extent::Seconds,
@@ -292,7 +293,8 @@ impl<'a> Abandoned<'a> {
     /// The failure when the next consumer joins. A batch job has no consumer between its runs.
     fn until_join(&self) -> Failure {
         let text = say!(
-            "Group {group} had no consumer for {seconds} s after {client} exited without leaving, while records were produced to {target}",
+            "Group {group} had no consumer for {seconds} s after {client} disconnected without leaving, while \
+             records were produced to {target}",
             group = self.group,
             client = self.member.client,
             seconds = Extent::Seconds,

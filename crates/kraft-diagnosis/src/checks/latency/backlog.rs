@@ -24,7 +24,7 @@ rules! {
     /// Fires when a consumer's lag in a partition, measured from its fetch or committed offsets, has grown and is not
     /// shrinking, and records wait for seconds to be consumed. It may be harmless during a burst of records that the
     /// consumer later catches up with.
-    problem BACKLOG_GROWING = "backlog_growing", "Consumer processes records more slowly than they are produced", state,
+    problem BACKLOG_GROWING = "backlog_growing", "Consumer falls behind its producers", state,
         consequence;
     /// Fires when a consumer's lag grows in a partition that gets most of the new records in its topic's captured
     /// partitions, far above an even share. The consumer must also spend most of its time between fetches, or lag only
@@ -350,10 +350,10 @@ fn slow_consumer(it: AssessedBreakdown, is_lag_growing: bool) -> Finding {
         return CONSUMER_SLOW.says(cause, remedy);
     }
     let cause = if is_lag_growing {
-        say!("{who} processes records more slowly than they arrive", who)
+        say!("{who} consumes records more slowly than they arrive", who)
     } else {
         say!(
-            "{who} is behind, and spends {share} % of its time processing between fetches",
+            "{who} is behind, and spends {share} % of its time between fetches",
             who,
             share
         )

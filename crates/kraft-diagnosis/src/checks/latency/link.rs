@@ -21,7 +21,7 @@ rules! {
     /// Fires when a producer or consumer with a long round-trip time spends most of its time transferring large
     /// messages, without significant packet loss. In addition, the data per round trip approaches the receive window or
     /// the limit without window scaling, or the sender keeps pausing for ACKs.
-    note WINDOW_TOO_SMALL = "window_too_small", "Socket buffer is too small for the round trip";
+    note WINDOW_TOO_SMALL = "window_too_small", "Little data is in flight for the round-trip time";
     /// Fires when a producer with a long round-trip time sends many small TCP segments, almost never while earlier data
     /// is unacknowledged and often right after an ACK, and its requests repeatedly share a segment. A proxy on the path
     /// can cause the same pattern.
@@ -245,7 +245,9 @@ fn nagle(it: AssessedBreakdown, state: &State) -> Option<Finding> {
     let client = it.key.client;
     let round_trip = Argument::Time(round_trip);
     let cause = say!(
-        "Small requests from {client} wait up to one round trip ({round_trip}) until earlier ones are acknowledged (Nagle's algorithm)",
+        "Small requests from {client} wait up to one round trip ({round_trip}) until earlier ones are acknowledged \
+         ({LIKELY}Nagle's algorithm)",
+        LIKELY,
         client,
         round_trip
     );
@@ -254,5 +256,5 @@ fn nagle(it: AssessedBreakdown, state: &State) -> Option<Finding> {
     } else {
         "Set TCP_NODELAY on its sockets, and on any proxy's"
     };
-    Some(NAGLE_DELAY.says(cause, remedy))
+    Some(NAGLE_DELAY.says(cause.likely(), remedy))
 }

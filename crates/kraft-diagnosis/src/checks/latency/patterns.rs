@@ -201,7 +201,7 @@ fn each_record(client: ClientKey, it: &ProducePattern) -> Finding {
 fn each_transaction(client: ClientKey, it: &ProducePattern) -> Finding {
     let records = rate(it.transactions.into(), it.responses.duration());
     let cause = say!(
-        "{who} uses one transaction per record, and commits {records} per second",
+        "{who} uses one transaction per record, and ends {records} per second",
         who = the_client(client),
         records
     );
@@ -266,12 +266,12 @@ fn lookups(client: ClientKey, storm: TimedResponses) -> Finding {
         total: busy,
     } = storm;
     let requests = rate(seen.count.into(), seen.duration());
-    let share = Argument::Measure(busy.percent_of(seen.duration()));
+    let each = Argument::Time(busy / seen.count.into());
     let cause = say!(
-        "{who} requests metadata {requests} times per second, which takes {share} % of its time",
+        "{who} requests metadata {requests} times per second, at {each} per request",
         who = the_client(client),
         requests,
-        share
+        each
     );
     let remedy = "Find the code that requests the metadata. A long-lived client caches it";
     METADATA_STORM.says(cause, remedy)

@@ -22,7 +22,7 @@ rules! {
     /// Fires when a producer is rarely idle, and its Produce requests to a broker take long on average, or far longer
     /// than at another broker, without one slow follower or queueing alone explaining it. With `acks=all`, the time
     /// includes replication, so followers outside the capture may be the cause.
-    note PRODUCE_SLOW = "produce_slow", "Broker is slow to process Produce requests";
+    note PRODUCE_SLOW = "produce_slow", "Produce requests take long at a broker";
 }
 
 const BROKER: Bottleneck = Bottleneck {

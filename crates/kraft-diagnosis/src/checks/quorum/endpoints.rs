@@ -16,7 +16,7 @@ rules! {
     /// Fires when a successful Fetch or FetchSnapshot response for the metadata log names one node as the leader, but
     /// comes from an address previously known as another node's. An IP address that was reassigned to another
     /// controller looks the same.
-    note SHARED_ADDRESS = "shared_address", Note, Response, "One address routes to several controllers";
+    note SHARED_ADDRESS = "shared_address", Note, Response, "One address has responded as several controllers";
 }
 
 /// Checks the address of the leader in a response.
@@ -89,7 +89,7 @@ fn shared_address(context: &QuorumContext, out: &mut Recorder) {
     let one = known.min(now);
     let other = known.max(now);
     let cause = say!(
-        "{server} routes to several controllers: {one} and {other}",
+        "{server} has responded as several controllers: {one} and {other}",
         server,
         one,
         other

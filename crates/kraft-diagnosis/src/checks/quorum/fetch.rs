@@ -37,7 +37,7 @@ rules! {
     /// persistently or after registering at an offset its log already had. Also fires when a leader makes a node
     /// truncate records of the leader's own epoch. A deposed, isolated leader can return that error, too.
     note CONTROLLERS_LOST_LOG = "controllers_lost_log", Error, Response,
-        "Controllers lack the metadata log that a node has", can_end;
+        "Node's metadata log is ahead of the leader's", can_end;
     /// Fires when a node's Fetch request for the metadata log promptly gets an error that names the node's own id as
     /// the leader of a later epoch, as for `fetcher_named_as_leader`. The real leader looks the same if it has just
     /// restarted with empty storage.

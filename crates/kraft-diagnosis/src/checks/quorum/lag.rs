@@ -45,10 +45,10 @@ rules! {
     /// again, or soon disconnects without ever getting the metadata log. After a single disconnect, its traffic to the
     /// leader may just be outside the capture.
     problem EXITS_ON_LEADER_DISCOVERY = "exits_on_leader_discovery", Error, Sequence,
-        "Node stops when it learns who the leader is", stuck_at(JoinStep::FindingLeader);
+        "Node disconnects or restarts after it learns who the leader is", stuck_at(JoinStep::FindingLeader);
     /// Fires when a node repeatedly sends FetchSnapshot requests for the beginning of the same metadata snapshot
     /// without completing the transfer. A node that keeps restarting during the transfer looks the same.
-    problem SNAPSHOT_FETCH_LOOP = "snapshot_fetch_loop", Warn, Sequence, "Metadata snapshot never arrives", can_end, stuck_at(JoinStep::FetchingMetadata);
+    problem SNAPSHOT_FETCH_LOOP = "snapshot_fetch_loop", Warn, Sequence, "Transfer of the metadata snapshot keeps restarting", can_end, stuck_at(JoinStep::FetchingMetadata);
     /// Fires when a successful FetchSnapshot response still leaves a metadata snapshot incomplete, a sustained period
     /// after the node first requested that snapshot. A large snapshot on a slow link may need that long.
     note SNAPSHOT_SLOW = "snapshot_slow", Note, Response, "Snapshot transfer is slow", can_end;
@@ -199,7 +199,7 @@ fn stops_at_leader(context: &QuorumContext, out: &mut Recorder) {
     };
     if context.node(node).and_then(|known| known.stopped_after_redirect_to) == Some(leader) {
         let cause = say!(
-            "Node {node} stops each time it learns that node {leader} is the leader",
+            "Node {node} stopped and restarted after it learned that node {leader} is the leader",
             node,
             leader
         );
@@ -229,11 +229,9 @@ fn snapshot_again(context: &QuorumContext, out: &mut Recorder) {
     else {
         return;
     };
-    let cause = say!(
-        "Node {node} keeps restarting the metadata snapshot fetch: it never arrives in time",
-        node
-    );
-    let remedy = "Check the network throughput, or raise controller.quorum.request.timeout.ms";
+    let cause = say!("Node {node} keeps restarting the metadata snapshot fetch", node);
+    let remedy = "See its log. If the requests time out, check the network throughput, or raise \
+        controller.quorum.request.timeout.ms";
     out.report(SNAPSHOT_FETCH_LOOP.says(cause, remedy).citing(first));
 }
 

@@ -33,7 +33,7 @@ rules! {
     cause WRONG_LISTENER = "wrong_listener", Error, Response, "Node is connected to a broker, not a controller", stuck_at(JoinStep::FindingLeader);
     /// Fires when a controller rejects a request of the Raft protocol (Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch or
     /// FetchSnapshot) with INCONSISTENT_VOTER_SET.
-    cause QUORUM_VOTER_SET = "quorum_voter_set", Error, Response, "Node is not a voter for this controller";
+    cause QUORUM_VOTER_SET = "quorum_voter_set", Error, Response, "Node and controller disagree on the voters";
     /// Fires when a controller rejects a request of the Raft protocol, such as Vote or BeginQuorumEpoch, with
     /// INVALID_VOTER_KEY: the voter id or directory id in the request is not its own. This is expected after a
     /// controller's disk is replaced, until its old voter entry is removed.
@@ -41,7 +41,7 @@ rules! {
     /// Fires when a request of the Raft protocol, such as Vote or Fetch, gets UNKNOWN_SERVER_ERROR before the capture
     /// has shown any leader of that quorum. Any other unexpected exception in the controller looks the same.
     note AUTHORIZER_NOT_READY = "authorizer_not_ready", Error, Response,
-        "Controller cannot authorize requests yet", can_end;
+        "Controller likely cannot authorize requests yet", can_end;
     event QUORUM_UNKNOWN_EPOCH = "quorum_unknown_epoch", Note, Response,
         "Node is in a newer epoch than the controller it asks";
     event SNAPSHOT_GONE = "snapshot_not_found", Note, Response, "Snapshot no longer exists";
@@ -242,10 +242,15 @@ fn voter_set(context: &Context, answer: FetchOutcome) -> Finding {
     let range = answer.range;
     let server = context.facts.server;
     let remedy = "controller.quorum.voters must be the same on all nodes";
-    let cause = match answer.question.node {
-        Some(node) => say!("Controller {server} does not know voter {node}", server, node),
-        None => say!("Controller {server} does not know the sender as a voter", server),
-    };
+    let sender = answer
+        .question
+        .node
+        .map_or(say!("the sender"), |node| say!("node {node}", node));
+    let cause = say!(
+        "Controller {server} and {sender} disagree on who the voters are",
+        server,
+        sender
+    );
     QUORUM_VOTER_SET.at(range, cause, remedy).once_per(key)
 }
 

@@ -11,7 +11,7 @@ use crate::{Argument, Recorder, rules, say};
 rules! {
     /// Fires when a node fetches the metadata log after a restart, seen as a new connection whose correlation ids start
     /// over, and the Kafka release that it reports is older than the `metadata.version` finalized in that log.
-    problem OLD_NODE = "old_node", Error, Sequence, "Node is too old for the metadata log";
+    problem OLD_NODE = "old_node", Error, Sequence, "Restarted node is older than the finalized metadata.version";
 }
 
 /// Reports a node whose Kafka release is too old for the finalized `metadata.version`, but only after it has restarted:
@@ -51,7 +51,7 @@ pub(super) fn old_node(context: &QuorumContext, out: &mut Recorder) {
             minor,
             level
         );
-        let remedy = "It exits when it reads this level in the metadata log: upgrade it";
+        let remedy = "It has restarted. If its log shows that it cannot read this level, upgrade it";
         let finding = OLD_NODE
             .says(cause, remedy)
             .citing(seen)

@@ -1,6 +1,5 @@
 //! A client is not authorized (ACL). The finding names the client, the operation and the resource.
 
-use kraft_protocol::schema;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::{Name, NameKind};
@@ -8,7 +7,8 @@ use kraft_state::ClientRole;
 use kraft_state::facts::{ResponseError, TopicPartition};
 
 use crate::checks::context::Context;
-use crate::checks::words::sender_with_user;
+use crate::checks::words::{sender_with_user, topic};
+use crate::sentence::api_name;
 use crate::{Finding, Sentence, rules, say};
 
 rules! {
@@ -24,38 +24,105 @@ const GROUP: i64 = code("GROUP_AUTHORIZATION_FAILED");
 const CLUSTER: i64 = code("CLUSTER_AUTHORIZATION_FAILED");
 const TRANSACTION: i64 = code("TRANSACTIONAL_ID_AUTHORIZATION_FAILED");
 
-/// The ACL operation on a topic that a request needs, if it is not DESCRIBE.
-const TOPIC_RIGHTS: &[(i16, &str)] = &[
-    (PRODUCE_REQUEST.key, "WRITE"),
-    (ADD_PARTITIONS_TO_TXN_REQUEST.key, "WRITE"),
-    (FETCH_REQUEST.key, "READ"),
-    (SHARE_FETCH_REQUEST.key, "READ"),
-    (OFFSET_COMMIT_REQUEST.key, "READ"),
-    (TXN_OFFSET_COMMIT_REQUEST.key, "READ"),
-    (OFFSET_DELETE_REQUEST.key, "READ"),
-    (CREATE_TOPICS_REQUEST.key, "CREATE"),
-    (CREATE_PARTITIONS_REQUEST.key, "ALTER"),
-    (DELETE_TOPICS_REQUEST.key, "DELETE"),
-    (DELETE_RECORDS_REQUEST.key, "DELETE"),
-    (SHARE_ACKNOWLEDGE_REQUEST.key, "READ"),
-    (DESCRIBE_CONFIGS_REQUEST.key, "DESCRIBE_CONFIGS"),
-    (ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
-    (INCREMENTAL_ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
+/// ACL operations, each with the keys of the APIs that need it (Kafka's `KafkaApis`).
+type Rights = &'static [(&'static str, &'static [i16])];
+
+const TOPIC_RIGHTS: Rights = &[
+    ("WRITE", &[PRODUCE_REQUEST.key, ADD_PARTITIONS_TO_TXN_REQUEST.key]),
+    (
+        "READ",
+        &[
+            FETCH_REQUEST.key,
+            SHARE_FETCH_REQUEST.key,
+            SHARE_ACKNOWLEDGE_REQUEST.key,
+            OFFSET_COMMIT_REQUEST.key,
+            TXN_OFFSET_COMMIT_REQUEST.key,
+            OFFSET_DELETE_REQUEST.key,
+            ALTER_SHARE_GROUP_OFFSETS_REQUEST.key,
+            DELETE_SHARE_GROUP_OFFSETS_REQUEST.key,
+            DESCRIBE_PRODUCERS_REQUEST.key,
+        ],
+    ),
+    (
+        "DESCRIBE",
+        &[
+            METADATA_REQUEST.key,
+            DESCRIBE_TOPIC_PARTITIONS_REQUEST.key,
+            LIST_OFFSETS_REQUEST.key,
+            OFFSET_FETCH_REQUEST.key,
+        ],
+    ),
+    ("CREATE", &[CREATE_TOPICS_REQUEST.key]),
+    ("ALTER", &[CREATE_PARTITIONS_REQUEST.key]),
+    ("DELETE", &[DELETE_TOPICS_REQUEST.key, DELETE_RECORDS_REQUEST.key]),
+    ("DESCRIBE_CONFIGS", &[DESCRIBE_CONFIGS_REQUEST.key]),
+    (
+        "ALTER_CONFIGS",
+        &[ALTER_CONFIGS_REQUEST.key, INCREMENTAL_ALTER_CONFIGS_REQUEST.key],
+    ),
 ];
 
-/// The ACL operation on a group that a request needs, if it is not READ (`KafkaApis`). DESCRIBE would do for
-/// FindCoordinator and OffsetFetch, but READ implies it, and a consumer needs READ next.
-const GROUP_RIGHTS: &[(i16, &str)] = &[
-    (DESCRIBE_GROUPS_REQUEST.key, "DESCRIBE"),
-    (CONSUMER_GROUP_DESCRIBE_REQUEST.key, "DESCRIBE"),
-    (SHARE_GROUP_DESCRIBE_REQUEST.key, "DESCRIBE"),
-    (STREAMS_GROUP_DESCRIBE_REQUEST.key, "DESCRIBE"),
-    (DESCRIBE_SHARE_GROUP_OFFSETS_REQUEST.key, "DESCRIBE"),
-    (DELETE_GROUPS_REQUEST.key, "DELETE"),
-    (OFFSET_DELETE_REQUEST.key, "DELETE"),
-    (DELETE_SHARE_GROUP_OFFSETS_REQUEST.key, "DELETE"),
-    (DESCRIBE_CONFIGS_REQUEST.key, "DESCRIBE_CONFIGS"),
-    (INCREMENTAL_ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
+/// DESCRIBE would do for FindCoordinator and OffsetFetch, but READ implies it, and a consumer needs READ next.
+const GROUP_RIGHTS: Rights = &[
+    (
+        "READ",
+        &[
+            FIND_COORDINATOR_REQUEST.key,
+            OFFSET_FETCH_REQUEST.key,
+            OFFSET_COMMIT_REQUEST.key,
+            JOIN_GROUP_REQUEST.key,
+            SYNC_GROUP_REQUEST.key,
+            HEARTBEAT_REQUEST.key,
+            LEAVE_GROUP_REQUEST.key,
+            CONSUMER_GROUP_HEARTBEAT_REQUEST.key,
+            SHARE_GROUP_HEARTBEAT_REQUEST.key,
+            STREAMS_GROUP_HEARTBEAT_REQUEST.key,
+            SHARE_FETCH_REQUEST.key,
+            SHARE_ACKNOWLEDGE_REQUEST.key,
+            ADD_OFFSETS_TO_TXN_REQUEST.key,
+            TXN_OFFSET_COMMIT_REQUEST.key,
+        ],
+    ),
+    (
+        "DESCRIBE",
+        &[
+            DESCRIBE_GROUPS_REQUEST.key,
+            CONSUMER_GROUP_DESCRIBE_REQUEST.key,
+            SHARE_GROUP_DESCRIBE_REQUEST.key,
+            STREAMS_GROUP_DESCRIBE_REQUEST.key,
+            DESCRIBE_SHARE_GROUP_OFFSETS_REQUEST.key,
+        ],
+    ),
+    (
+        "DELETE",
+        &[
+            DELETE_GROUPS_REQUEST.key,
+            OFFSET_DELETE_REQUEST.key,
+            DELETE_SHARE_GROUP_OFFSETS_REQUEST.key,
+        ],
+    ),
+    ("DESCRIBE_CONFIGS", &[DESCRIBE_CONFIGS_REQUEST.key]),
+    (
+        "ALTER_CONFIGS",
+        &[ALTER_CONFIGS_REQUEST.key, INCREMENTAL_ALTER_CONFIGS_REQUEST.key],
+    ),
+];
+
+/// Likewise, WRITE implies the DESCRIBE that FindCoordinator needs.
+const TRANSACTION_RIGHTS: Rights = &[
+    (
+        "WRITE",
+        &[
+            FIND_COORDINATOR_REQUEST.key,
+            INIT_PRODUCER_ID_REQUEST.key,
+            PRODUCE_REQUEST.key,
+            ADD_PARTITIONS_TO_TXN_REQUEST.key,
+            ADD_OFFSETS_TO_TXN_REQUEST.key,
+            TXN_OFFSET_COMMIT_REQUEST.key,
+            END_TXN_REQUEST.key,
+        ],
+    ),
+    ("DESCRIBE", &[DESCRIBE_TRANSACTIONS_REQUEST.key]),
 ];
 
 const ADD: &str = "Check the ACLs on this resource (kafka-acls.sh --list): one must allow this, and none deny it";
@@ -84,60 +151,65 @@ pub(super) fn denied(context: &Context, error: &ResponseError) -> Option<Finding
     })
 }
 
-/// The resource of an error that does not name one: that of its request, or else the last one that the client has requested.
-fn implied(context: &Context, rejection: &ResponseError) -> Option<Name> {
-    let client = context.known_client();
-    match rejection.code {
-        GROUP => context.group_or_transaction().or_else(|| client?.coordinator_group),
-        TRANSACTION => context.transactional_id(),
-        CLUSTER if context.facts.kind.key == INIT_PRODUCER_ID_REQUEST.key => client?.topic,
-        _ => None,
-    }
-}
-
-/// The ACL operation that a table has for an API key.
-fn right_for(key: i16, rights: &[(i16, &'static str)]) -> Option<&'static str> {
-    let (_, right) = rights.iter().find(|(api, _)| *api == key)?;
-    Some(right)
-}
-
-/// Describes the missing permission, and returns the remedy with it.
+/// Describes the missing permission, and returns the remedy with it. It only names an operation that is known.
 fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static str) {
     let key = context.facts.kind.key;
-    let implied = implied(context, rejection);
-    let lacks = |right: &'static str, kind: &'static str, name: Option<Name>| match name {
-        Some(name) => say!("is not authorized for {right} on {kind} {name}", right, kind, name),
-        None => say!("is not authorized for {right} on its {kind}", right, kind),
+    let api = api_name(key);
+    let lacks = |rights: Rights, kind: &'static str, name: Option<Name>| {
+        let resource = match name {
+            Some(name) => say!("{kind} {name}", kind, name),
+            None => say!("its {kind}", kind),
+        };
+        match rights.iter().find(|(_, keys)| keys.contains(&key)) {
+            Some(&(right, _)) => say!("is not authorized for {right} on {resource}", right, resource),
+            None => say!("is not authorized to send {api} requests for {resource}", api, resource),
+        }
     };
     match rejection.code {
-        // Kafka denies each partition to a follower that lacks ClusterAction on the cluster
-        // (`KafkaApis.handleFetchRequest`).
+        // Kafka denies each partition to a follower that lacks ClusterAction on the cluster (`KafkaApis.handleFetchRequest`).
         TOPIC if context.state.role_of(context.facts.client) == ClientRole::Follower => (
             say!("cannot replicate: it is not authorized for ClusterAction on the cluster"),
             "Grant ClusterAction on the cluster to the brokers' principal. You can instead add it to super.users, \
              but a super user bypasses all ACLs",
         ),
         TOPIC => {
-            let right = right_for(key, TOPIC_RIGHTS).unwrap_or("DESCRIBE");
             let resource = || Some(context.name(NameKind::Topic, rejection.resource.and(rejection.name)?));
-            (lacks(right, "topic", rejection.topic.or_else(resource)), ADD)
+            let lacks = lacks(TOPIC_RIGHTS, "topic", rejection.topic.or_else(resource));
+            // A Metadata request can create the topic, and gets the same error if it may not.
+            let or = if key == METADATA_REQUEST.key {
+                ", or for CREATE if it does not exist"
+            } else {
+                ""
+            };
+            (say!("{lacks}{or}", lacks, or), ADD)
         }
         GROUP => {
             let group = rejection.group.map(|group| context.name(NameKind::Group, group));
-            let right = right_for(key, GROUP_RIGHTS).unwrap_or("READ");
-            (lacks(right, "group", group.or(implied)), ADD)
-        }
-        TRANSACTION if key == DESCRIBE_TRANSACTIONS_REQUEST.key => {
-            (lacks("DESCRIBE", "transactional.id", implied), ADD)
-        }
-        TRANSACTION => (lacks("WRITE", "transactional.id", implied), ADD),
-        _ if key == INIT_PRODUCER_ID_REQUEST.key => (lacks("WRITE", "topic", implied), IDEMPOTENT),
-        _ => {
-            let api = schema::api(key).map_or("these", |api| api.name);
             (
-                say!("is not authorized to send {api} requests", api),
-                "If it should have this access, add an ACL on the cluster resource",
+                lacks(
+                    GROUP_RIGHTS,
+                    "group",
+                    group.or_else(|| context.requested_id(NameKind::Group)),
+                ),
+                ADD,
             )
         }
+        TRANSACTION => (
+            lacks(
+                TRANSACTION_RIGHTS,
+                "transactional.id",
+                context.requested_id(NameKind::Id),
+            ),
+            ADD,
+        ),
+        // WRITE on any topic would do (KIP-679), so the client also lacks it on the last one that it has looked up.
+        _ if key == INIT_PRODUCER_ID_REQUEST.key => {
+            let topic = topic(context.known_client().and_then(|client| client.topic));
+            (say!("is not authorized for WRITE on {topic}", topic), IDEMPOTENT)
+        }
+        _ => (
+            say!("is not authorized to send {api} requests", api),
+            "If it should have this access, add an ACL on the cluster resource",
+        ),
     }
 }

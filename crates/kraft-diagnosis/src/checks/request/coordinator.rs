@@ -14,9 +14,9 @@ use crate::{Argument, Citation, Finding, LIKELY, rules, say};
 rules! {
     /// Fires when FindCoordinator keeps failing with COORDINATOR_NOT_AVAILABLE for a sustained period, no client has
     /// found such a coordinator, and Metadata shows fewer brokers than the internal topic's default replication factor.
-    /// It also fires when creating `__consumer_offsets` or `__transaction_state` fails with INVALID_REPLICATION_FACTOR.
+    /// It also fires when creating a coordinator's internal topic fails with INVALID_REPLICATION_FACTOR.
     cause TOO_FEW_BROKERS = "too_few_brokers", Error, Response,
-        "Cluster has too few brokers for a coordinator's internal topic";
+        "Cluster likely has too few brokers for a coordinator's internal topic";
     /// Fires when an offset commit without a member id fails with UNKNOWN_MEMBER_ID, and the client has not been seen
     /// joining a group. A member that lost its id before the capture began can look the same.
     cause COMMIT_BY_NON_MEMBER = "commit_by_non_member", Error, Response,
@@ -29,17 +29,21 @@ rules! {
     /// INCONSISTENT_GROUP_PROTOCOL. The same error occurs if the group id is in use by another type of group, such as
     /// Kafka Connect workers.
     cause NO_COMMON_ASSIGNOR = "no_common_assignor", Error, Response,
-        "Consumer has no assignor in common with its group";
+        "Consumer's assignors or protocol type do not match its group";
 }
 
 /// Kafka's default replication factor of `__consumer_offsets` and `__transaction_state`.
 const REPLICAS: usize = 3;
-/// The topics of the coordinators of groups and of transactions, and their settings.
-const TOPICS: [(&str, &str); 2] = [
+/// The topics of the coordinators of groups, transactions and share groups, and their settings.
+const TOPICS: [(&str, &str); 3] = [
     ("__consumer_offsets", "offsets.topic.replication.factor"),
     (
         "__transaction_state",
         "transaction.state.log.replication.factor and transaction.state.log.min.isr",
+    ),
+    (
+        "__share_group_state",
+        "share.coordinator.state.topic.replication.factor and share.coordinator.state.topic.min.isr",
     ),
 ];
 
@@ -172,6 +176,9 @@ pub(super) fn instance_id_twice(context: &Context, error: &ResponseError) -> Opt
         group,
         id
     );
+    // After a crash, the same consumer gets this error until its old session expires (KIP-848).
+    let may_be_restart = error.code == const { code("UNRELEASED_INSTANCE_ID") };
+    let cause = if may_be_restart { cause.likely() } else { cause };
     let remedy = "Give each consumer its own group.instance.id. If one has replaced the other, wait until the old \
         one has stopped or timed out";
     Some(
@@ -193,11 +200,13 @@ pub(super) fn no_common_assignor(context: &Context, error: &ResponseError) -> Op
     let group = asked.group;
     let own = assignors;
     let cause = say!(
-        "{who} cannot join group {group}: other members do not support its assignors ({own})",
+        "{who} cannot join group {group}: the other members have a different protocol type, or do not support its \
+         assignors ({own})",
         who,
         group,
         own
     );
-    let remedy = "Set the same `partition.assignment.strategy` on all of them";
+    let remedy = "Check that only this application uses the group id, and set the same \
+        `partition.assignment.strategy` on all members";
     Some(NO_COMMON_ASSIGNOR.at(error.range, cause, remedy).once_per(asked.group))
 }

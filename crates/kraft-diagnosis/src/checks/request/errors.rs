@@ -3,15 +3,16 @@
 use kraft_protocol::schema::error_codes::{ClientReaction, code};
 use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::schema::messages::{
-    CONSUMER_GROUP_DESCRIBE_REQUEST, DESCRIBE_GROUPS_REQUEST, DESCRIBE_TOPIC_PARTITIONS_REQUEST, FETCH_REQUEST,
-    LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST,
+    ADD_PARTITIONS_TO_TXN_REQUEST, CONSUMER_GROUP_DESCRIBE_REQUEST, DESCRIBE_GROUPS_REQUEST,
+    DESCRIBE_TOPIC_PARTITIONS_REQUEST, FETCH_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
+    SHARE_FETCH_REQUEST,
 };
 use kraft_protocol::util::{FindingId, TimeDelta};
 use kraft_state::facts::group::is_member_api;
 use kraft_state::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, REDIRECTS};
 use kraft_state::facts::{ClientKey, Facts, MessageContent, ResponseError, SaslStep, TopicPartition};
 use kraft_state::thresholds::{MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, STALE};
-use kraft_state::{State, UNKNOWN_TOPIC, is_regular_api};
+use kraft_state::{State, UNKNOWN_TOPIC, is_fetch_api, is_regular_api};
 
 use super::unexplained::{self, error_failure};
 use super::{access, coordinator, irreversible, misdirected, records, sasl, topics, versions};
@@ -95,6 +96,9 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
             error.name = None;
         }
         let reaction = client_reaction(facts.kind.key, error.code);
+        if fails_nobody(context, &error, reaction) {
+            continue;
+        }
         if reaction == ClientReaction::Retriable {
             retried += 1;
             if retried > MAX_RETRIED {
@@ -128,6 +132,16 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
             );
         }
     }
+}
+
+/// Whether an error says nothing about the sender of the request.
+fn fails_nobody(context: &Context, error: &ResponseError, reaction: ClientReaction) -> bool {
+    let facts = context.facts;
+    // A client that has disconnected neither retries nor waits for records. Any other rejection holds, read or not.
+    let is_moot = facts.is_too_late && (reaction == ClientReaction::Retriable || is_fetch_api(facts.kind.key));
+    // From v4 on, a broker sends this for a producer, which gets the error of each partition itself (KIP-890).
+    let is_for_producer = facts.kind.key == ADD_PARTITIONS_TO_TXN_REQUEST.key && facts.version >= 4;
+    is_moot || (is_for_producer && error.topic.is_some())
 }
 
 /// The cause of the latest error of an episode. The checks that know more come first.

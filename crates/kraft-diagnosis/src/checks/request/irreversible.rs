@@ -3,7 +3,7 @@
 
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::{END_TXN_RESPONSE, FETCH_RESPONSE};
-use kraft_protocol::util::FindingId;
+use kraft_protocol::util::{FindingId, NameKind};
 use kraft_state::facts::{ClientKey, ResponseError};
 use kraft_state::thresholds::EPISODE_GAP;
 
@@ -13,14 +13,14 @@ use crate::checks::words::topic;
 use crate::{Argument, Circumstance, Component, FailureSink, Finding, LIKELY, Persistence, Recorder, rules, say};
 
 rules! {
-    /// Fires when a response has PRODUCER_FENCED, INVALID_PRODUCER_EPOCH or INVALID_RECORD_STATE, EndTxn fails with
+    /// Fires when a client gets PRODUCER_FENCED, INVALID_PRODUCER_EPOCH or INVALID_RECORD_STATE, EndTxn fails with
     /// INVALID_TXN_STATE, or a consumer's Fetch gets OFFSET_OUT_OF_RANGE without a recent topic deletion. Fencing is
     /// intended when a new producer instance replaces an old one.
     problem IRREVERSIBLE_ERROR = "irreversible_error", "Request fails with an error whose effect cannot be undone";
     /// Fires when a request gets PRODUCER_FENCED or INVALID_PRODUCER_EPOCH, or EndTxn gets INVALID_TXN_STATE, and the
     /// capture shows an InitProducerId response for the same `transactional.id`. This is intended when a new instance
     /// replaces an old one, and a transaction timeout gives the same errors.
-    note PRODUCER_FENCED = "producer_fenced", Error, Response, "Producer was replaced by another one";
+    note PRODUCER_FENCED = "producer_fenced", Error, Response, "Producer was fenced";
     /// Fires when a consumer's Fetch gets OFFSET_OUT_OF_RANGE, and the capture shows no recent topic deletion in that
     /// cluster. A consumer that seeks beyond the end of the log gets the same error as one whose records were deleted.
     note OFFSET_OUT_OF_RANGE = "offset_out_of_range", Warn, Response, "Consumer fetches an offset that is out of range";
@@ -28,7 +28,7 @@ rules! {
     /// that it does not currently hold. Acknowledging the same records twice can give the same error as an expired
     /// lock.
     note LOCK_EXPIRED = "lock_expired", Warn, Response,
-        "Share consumer acknowledges records after their lock has expired";
+        "Share consumer acknowledges records that it does not hold";
 }
 
 const OUT_OF_RANGE: i64 = code("OFFSET_OUT_OF_RANGE");
@@ -39,6 +39,9 @@ const ABORTED: i64 = code("INVALID_TXN_STATE");
 
 /// Checks an error. Returns its cause, which also explains that the request has failed.
 pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recorder) -> Option<FindingId> {
+    if is_node(context.facts.client, context.state) {
+        return None;
+    }
     let is_aborted = context.facts.kind.id == END_TXN_RESPONSE.id && error.code == ABORTED;
     let cause = match error.code {
         OUT_OF_RANGE => Some(out_of_range(context, error)?),
@@ -53,11 +56,11 @@ pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recor
     out.failure(context.requests(), failure).because(cause)
 }
 
-/// Returns `None` if no records are missed: a new replica begins at offset 0, and so does a topic that was created anew.
+/// Returns `None` if no records are missed: a topic that was created anew begins at offset 0.
 fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
     let facts = context.facts;
     let is_recreated = facts.now - context.state.endpoints.cluster_view(facts.server).topic_deleted_at <= EPISODE_GAP;
-    if facts.kind.id != FETCH_RESPONSE.id || is_recreated || is_node(facts.client, context.state) {
+    if facts.kind.id != FETCH_RESPONSE.id || is_recreated {
         return None;
     }
     let cause = say!(
@@ -79,7 +82,7 @@ fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
 /// The member of a share group has worked too long on its records (KIP-932).
 fn lock_expired(context: &Context, error: &ResponseError) -> Finding {
     let cause = say!(
-        "{client} acknowledges records of {topic} too late: their lock has {LIKELY}expired",
+        "{client} acknowledges records of {topic} that it does not hold: their lock has {LIKELY}expired",
         LIKELY,
         client = context.facts.client,
         topic = topic(error.topic)
@@ -93,7 +96,7 @@ fn lock_expired(context: &Context, error: &ResponseError) -> Finding {
 }
 
 fn producer_fenced(context: &Context, error: &ResponseError) -> Option<Finding> {
-    let id = context.transactional_id()?;
+    let id = context.requested_id(NameKind::Id)?;
     let client = context.facts.client;
     let producer = context.state.clients.producers.get(&id)?;
     let own = "Give each application instance its own transactional.id";

@@ -19,7 +19,7 @@ rules! {
     /// Metadata lists several brokers with the same address. Behind a Kafka-aware proxy, an ordinary leader change can
     /// look the same.
     cause WRONG_BROKER = "wrong_broker", Error, Response,
-        "Requests reach the wrong one of several brokers with the same address";
+        "Requests likely reach the wrong one of several brokers with the same address";
     /// Fires when one server keeps responding to a client with NOT_LEADER_OR_FOLLOWER for a sustained period, naming
     /// the same leader and epoch each time, and is not known to be advertised by a different broker. A leader that has
     /// failed to load its partition looks the same.
@@ -75,10 +75,15 @@ pub(super) fn shared_address(context: &Context, error: &ResponseError, streak: O
     }
     let cause = describe_shared_address(context.known_client()?.brokers.as_ref()?)?;
     let remedy = say!(
-        "Requests reach the wrong broker and get {error}. Give each its own address in advertised.listeners",
+        "Requests that reach the wrong broker get {error}. Give each its own address in advertised.listeners",
         error = Argument::Error(error.code)
     );
-    Some(WRONG_BROKER.at(error.range, cause, remedy).about(error.target()).once())
+    Some(
+        WRONG_BROKER
+            .at(error.range, cause.likely(), remedy)
+            .about(error.target())
+            .once(),
+    )
 }
 
 /// Notes the clients that have two clusters in their list of brokers. A program that copies records reads in one
@@ -115,7 +120,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 /// Whether the server is the leader after all, or is known to the client as another broker.
 fn is_ruled_out(context: &Context, leader: i32) -> bool {
     let state = context.state;
-    let advertised = state.endpoints.advertised.find(context.facts.server, &state.names);
+    let advertised = state.advertiser_of(context.facts.server);
     let advertiser = advertised.and_then(|advertised| advertised.broker);
     advertiser.is_some_and(|id| id != leader)
         || state.endpoints.servers.only_node_on(context.facts.server.host) == Some(leader)

@@ -21,14 +21,14 @@ rules! {
 }
 
 const TOO_LARGE: i64 = code("MESSAGE_TOO_LARGE");
-const TOO_MANY: i64 = code("RECORD_LIST_TOO_LARGE");
+
 const INVALID: i64 = code("INVALID_RECORD");
 const INVALID_TIMESTAMP: i64 = code("INVALID_TIMESTAMP");
 
 /// The errors after which the records are lost.
 const CODES: [i64; 8] = [
     TOO_LARGE,
-    TOO_MANY,
+    code("RECORD_LIST_TOO_LARGE"),
     INVALID,
     code("CORRUPT_MESSAGE"),
     INVALID_TIMESTAMP,
@@ -90,7 +90,7 @@ fn cause_and_remedy(context: &Context, rejection: &ResponseError) -> (Sentence, 
     let topic = topic(rejection.topic);
     let client = context.facts.client;
     let (cause, remedy) = match rejection.code {
-        TOO_LARGE | TOO_MANY => {
+        TOO_LARGE => {
             // Of several batches, the rejected one need not be the largest: each topic has its own limit.
             let request = context.facts.request_info.produce();
             let batch = request.and_then(|request| request.largest_batch.filter(|it| it.records == request.records));

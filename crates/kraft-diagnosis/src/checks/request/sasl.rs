@@ -24,7 +24,7 @@ use crate::{
 rules! {
     /// Fires when a SaslHandshake response has UNSUPPORTED_SASL_MECHANISM. This is harmless if the client then
     /// authenticates with one of the mechanisms that the response lists.
-    cause SASL_MECHANISM = "sasl_mechanism", Error, Response, "SASL mechanism is not enabled on the server", stuck_at(JoinStep::Sasl);
+    cause SASL_MECHANISM = "sasl_mechanism", Error, Response, "Server rejects the SASL mechanism", stuck_at(JoinStep::Sasl);
     /// Fires when a SaslHandshake response has ILLEGAL_SASL_STATE, which is how a PLAINTEXT or SSL listener responds to
     /// an attempt to authenticate with SASL.
     cause SASL_NOT_USED = "sasl_not_used", Error, Response, "Client uses SASL on a listener without SASL", stuck_at(JoinStep::Sasl);
@@ -80,45 +80,45 @@ pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Findi
 }
 
 fn mechanism_refused(context: &Context) -> Finding {
+    let server = context.facts.server;
     let asked = context.session.mechanism;
-    let enabled = enabled(context);
-    let key = (context.facts.server, asked, enabled);
-    let find = |cause: Sentence, remedy: &'static str| {
-        SASL_MECHANISM
-            .at(context.facts.error_range(), cause, remedy)
-            .once_per(key)
-    };
-    let compare = "Compare sasl.enabled.mechanisms and `sasl.mechanism`";
-    // All brokers usually have the same setting, which makes one entry.
-    let server = say!("{address}", address = context.facts.server).example();
-    match (asked, enabled) {
-        (Some(asked), Some(only)) => find(
-            say!(
-                "SASL mechanism {asked} is not enabled on {server}, only {only}",
-                asked,
+    let mechanism = asked.map_or(say!("The SASL mechanism"), |asked| {
+        say!("SASL mechanism {asked}", asked)
+    });
+    let (cause, remedy) =
+        if asked.is_some_and(|asked| mechanisms(context).any(|listed| context.state.names.equals(asked, listed))) {
+            let is_again = context.connection().usage.first_regular_response.is_some();
+            let step = if is_again {
+                "re-authentication"
+            } else {
+                "authentication"
+            };
+            let text = say!(
+                "{server} rejects {step} with {mechanism}, although it lists it as enabled",
                 server,
-                only
-            ),
-            compare,
-        ),
-        (None, Some(only)) => find(
-            say!(
-                "The SASL mechanism is not enabled on {server}, only {only}",
-                server,
-                only
-            ),
-            compare,
-        ),
-        (Some(asked), None) => find(
-            say!(
-                "SASL mechanism {asked} is not enabled on {server}, nor is any other",
-                asked,
-                server
-            ),
-            "Check sasl.enabled.mechanisms there",
-        ),
-        (None, None) => find(say!("The SASL mechanism is not enabled on {server}", server), compare),
-    }
+                step,
+                mechanism
+            );
+            (text.symptom(), "See the logs of the server and of any proxy in between")
+        } else {
+            let only = enabled(context).map(|only| say!(", only {only}", only));
+            // All brokers usually have the same setting, which makes one entry.
+            let server = say!("{address}", address = server).example();
+            (
+                say!("{mechanism} is not enabled on {server}{only}", mechanism, server, only),
+                "Compare sasl.enabled.mechanisms and `sasl.mechanism`",
+            )
+        };
+    let key = (server, cause.wording());
+    SASL_MECHANISM
+        .at(context.facts.error_range(), cause, remedy)
+        .once_per(key)
+}
+
+/// The mechanisms that a SaslHandshake response lists.
+fn mechanisms<'a>(context: &Context<'a>) -> impl Iterator<Item = &'a [u8]> {
+    let response = context.facts.message.cast::<SaslHandshakeResponse>();
+    response.into_iter().flat_map(|response| response.mechanisms())
 }
 
 fn listener_without_sasl(facts: &Facts) -> Finding {
@@ -133,10 +133,8 @@ fn listener_without_sasl(facts: &Facts) -> Finding {
 
 /// The enabled mechanisms of the server, as one text.
 fn enabled(context: &Context) -> Option<Name> {
-    let response: SaslHandshakeResponse = context.facts.message.cast()?;
-    let mechanisms = response.mechanisms().fields().take(MOST_MECHANISMS);
     let mut all = Vec::new();
-    for mechanism in mechanisms.filter_map(|found| found.text()) {
+    for mechanism in mechanisms(context).take(MOST_MECHANISMS) {
         if !all.is_empty() {
             all.extend_from_slice(b", ");
         }
@@ -317,11 +315,8 @@ fn session_expired(context: &Context, out: &mut Recorder) {
         return;
     };
     let whose = session.user.map(|user| say!(" of {user}", user));
-    let cause = say!(
-        "The SASL session{whose} has expired: the server closes the connection",
-        whose
-    );
-    let remedy = "The client must re-authenticate in time (KIP-368)";
+    let cause = say!("The SASL session{whose} had expired before this request", whose);
+    let remedy = "The client must re-authenticate in time, or Kafka closes the connection (KIP-368)";
     let finding = SASL_EXPIRED
         .says(cause, remedy)
         .citing(seen)

@@ -37,7 +37,7 @@ pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Findi
     let is_created_by_user = !is_of_streams && !is_internal(topic, context.state);
     let finding = if error.code == UNKNOWN_TOPIC && facts.now - began >= MIN_OUTAGE_TIME && is_created_by_user {
         let cause = say!(
-            "Topic {topic} does not exist, but {client} keeps requesting it",
+            "Topic {topic} does not exist, but {client} requests it",
             topic,
             client = facts.client
         );
@@ -47,7 +47,8 @@ pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Findi
             "Topic {topic} has partitions without a leader: clients cannot produce to or consume from them",
             topic
         );
-        let remedy = "The brokers with their replicas are likely down: restart them";
+        let remedy =
+            "Check whether the brokers with their replicas are down (kafka-topics.sh --describe), and start those";
         NO_PARTITION_LEADER.at(error.range, cause, remedy)
     } else {
         return None;

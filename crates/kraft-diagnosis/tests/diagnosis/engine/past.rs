@@ -98,7 +98,11 @@ fn the_time_without_a_consumer_stays_a_warning() {
     scenario.pause(120_000);
     append(&mut scenario, 90);
     assert_eq!(reported_rules(&scenario), ["group_abandoned"]);
-    expect!["warning, ended, [120] s: Group billing had no consumer for 120 s after worker exited without leaving, while records were produced to orders-0"].assert_eq(&entries_after_recovery(&mut Consumer::join(&mut scenario, 1), 90));
+    expect![
+        "warning, ended, [120] s: Group billing had no consumer for 120 s after worker disconnected without \
+        leaving, while records were produced to orders-0"
+    ]
+    .assert_eq(&entries_after_recovery(&mut Consumer::join(&mut scenario, 1), 90));
 }
 
 #[test]
@@ -215,7 +219,11 @@ fn an_isr_that_was_short_for_long_stays_a_warning() {
         scenario.request(connection, 2, &AlterPartitionRequest::default());
         scenario.respond(connection, &AlterPartitionResponse::default().with_topics(vec![topic]));
     }
-    expect!["warning, ended, [90] s: The in-sync replicas (ISR) of AAAAEAAAAAAAAAAAAAAAAA-0 shrank to 1 replica, and did not recover for 90 s"].assert_eq(&entries(&scenario));
+    expect![
+        "warning, ended, [90] s: The in-sync replicas (ISR) of AAAAEAAAAAAAAAAAAAAAAA-0 shrank to 1 replica, and \
+        did not recover for 90 s"
+    ]
+    .assert_eq(&entries(&scenario));
 }
 
 /// A producer with one connection.

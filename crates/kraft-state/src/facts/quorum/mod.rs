@@ -6,8 +6,10 @@ mod responses;
 use kraft_protocol::bytes::{ByteRange, StructView};
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft_protocol::schema::error_codes;
-use kraft_protocol::util::{Name, NameKind, NameTable};
-use kraft_protocol::views::{Array, TopicView};
+use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable};
+use kraft_protocol::views::{Array, TopicView, View};
+
+use super::registration::first_listener;
 
 pub use requests::preferred_successors;
 pub(crate) use responses::replicas;
@@ -65,7 +67,7 @@ impl QuorumMessage<'_> {
     }
 
     /// The data to keep of a request until its response arrives.
-    pub(crate) fn to_pending(self, names: &NameTable) -> PendingQuorumRequest {
+    pub(crate) fn to_pending(self, request: StructView, names: &NameTable) -> PendingQuorumRequest {
         let voter = self.content.voter().filter(|id| *id >= 0);
         PendingQuorumRequest {
             content: Some(self.content),
@@ -73,6 +75,7 @@ impl QuorumMessage<'_> {
             cluster: self.cluster.map(|id| names.intern(NameKind::Cluster, id)),
             epoch: self.details.epoch.map(i64::from),
             voter: voter.map(|id| (id, self.details.directory)),
+            listener: request.cast().and_then(|request| first_listener(request, names)),
         }
     }
 }
@@ -247,6 +250,8 @@ pub struct PendingQuorumRequest {
     pub epoch: Option<i64>,
     /// The id and the directory id of the voter that the request is addressed to or that it changes.
     pub voter: Option<(i32, Option<[u8; 16]>)>,
+    /// The first advertised address of a voter that is being added.
+    pub listener: Option<Endpoint>,
 }
 
 /// The first partition of the first topic, or `None` if that topic is not the metadata log. A quorum message has no other

@@ -12,7 +12,8 @@ pub(super) const PAIRS: &[Pair] = &[Pair {
     does_not_trigger: |scenario| forward_to_non_leader(scenario, 9_999),
     field: "",
     evidence_frame: Some(1),
-    text: "Broker 1 no longer forwards admin requests. It got NOT_CONTROLLER, and was not seen forwarding to the leader. Restart the broker",
+    text: "Broker 1 was not seen forwarding admin requests to the new leader. Its last attempt got NOT_CONTROLLER. \
+        If admin requests to this broker keep timing out, restart it",
 }];
 
 /// A forwarded request fails with NOT_CONTROLLER. Later, the broker sends a heartbeat to another controller.

@@ -31,7 +31,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_with_error(scenario, 6, 0),
         field: "ErrorCode",
         evidence_frame: Some(2),
-        text: "Broker 1 uses an old epoch: either an older process sent this heartbeat, or the broker missed its new epoch",
+        text: "Broker 1 uses an epoch that the controller rejects, and that is not the one of its last captured \
+            registration",
     },
     Pair {
         rule: "stale_broker_epoch",

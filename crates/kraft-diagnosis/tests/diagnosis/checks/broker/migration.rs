@@ -13,7 +13,7 @@ pub(super) const PAIRS: &[Pair] = &[Pair {
     does_not_trigger: |scenario| log_migration_state(scenario, 1),
     field: "",
     evidence_frame: Some(2),
-    text: "Migration from ZooKeeper has not begun: the controller waits for brokers that have not registered. \
+    text: "Migration from ZooKeeper has not begun: the cluster stays in the pre-migration state. \
                The controller's log says what it waits for. All ZooKeeper brokers have to register: restart those that lack zookeeper.metadata.migration.enable=true with that setting, one at a time",
 }];
 

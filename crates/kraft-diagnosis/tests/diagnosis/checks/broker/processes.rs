@@ -57,7 +57,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "IncarnationId",
         evidence_frame: Some(1),
         text: "Two brokers have node.id 1. Stop the node that got this id by mistake. The id must stay with the node \
-            that has its data in log.dirs, even if that is the one being rejected. The other one needs its own \
+            that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own \
             node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -67,8 +67,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "IncarnationId",
         evidence_frame: Some(1),
         text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Stop the node that got this id by \
-            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being \
-            rejected. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep its old ones, which may have \
             records",
     },
     Pair {
@@ -104,7 +103,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "IncarnationId",
         evidence_frame: Some(2),
         text: "Two brokers have node.id 1. Stop the node that got this id by mistake. The id must stay with the node \
-            that has its data in log.dirs, even if that is the one being rejected. The other one needs its own \
+            that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own \
             node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -122,8 +121,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "IncarnationId",
         evidence_frame: Some(2),
         text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Stop the node that got this id by \
-            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being \
-            rejected. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep its old ones, which may have \
             records",
     },
     Pair {

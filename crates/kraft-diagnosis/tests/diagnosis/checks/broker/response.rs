@@ -85,8 +85,7 @@ pub(super) const PAIRS: &[Pair] = &[
         evidence_frame: Some(1),
         text: "Broker 1 has likely restarted. After a restart or a move, wait until the old session times out \
             (default 9 s). If the broker is still rejected then, two are running. Stop the node that got this id by \
-            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being \
-            rejected. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep its old ones, which may have \
             records",
     },
     Pair {
@@ -97,8 +96,7 @@ pub(super) const PAIRS: &[Pair] = &[
         evidence_frame: Some(1),
         text: "Broker 1 has likely restarted. After a restart or a move, wait until the old session times out \
             (default 9 s). If the broker is still rejected then, two are running. Stop the node that got this id by \
-            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being \
-            rejected. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep its old ones, which may have \
             records",
     },
     Pair {
@@ -109,7 +107,7 @@ pub(super) const PAIRS: &[Pair] = &[
         evidence_frame: None,
         text: "node.id 1 is taken. After a restart or a move, wait until the old session times out (default 9 s). If \
             the broker is still rejected then, two are running. Stop the node that got this id by mistake. The id \
-            must stay with the node that has its data in log.dirs, even if that is the one being rejected. The other \
+            must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other \
             one needs its own node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -119,7 +117,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(4),
         text: "Two brokers have node.id 1. Stop the node that got this id by mistake. The id must stay with the node \
-            that has its data in log.dirs, even if that is the one being rejected. The other one needs its own \
+            that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own \
             node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -131,8 +129,7 @@ pub(super) const PAIRS: &[Pair] = &[
         evidence_frame: Some(1),
         text: "Broker 1 has likely restarted. After a restart or a move, wait until the old session times out \
             (default 9 s). If the broker is still rejected then, two are running. Stop the node that got this id by \
-            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being \
-            rejected. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep its old ones, which may have \
             records",
     },
     Pair {
@@ -142,7 +139,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(19),
         text: "Two brokers have node.id 1. Stop the node that got this id by mistake. The id must stay with the node \
-            that has its data in log.dirs, even if that is the one being rejected. The other one needs its own \
+            that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own \
             node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -152,8 +149,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(4),
         text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Stop the node that got this id by \
-            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being \
-            rejected. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep its old ones, which may have \
             records",
     },
     Pair {
@@ -165,7 +161,7 @@ pub(super) const PAIRS: &[Pair] = &[
         text: "Two brokers likely have node.id 1: broker-1:9092 and broker-2:9092. After a restart or a move, wait \
             until the old session times out (default 9 s). If the broker is still rejected then, two are running. \
             Stop the node that got this id by mistake. The id must stay with the node that has its data in log.dirs, \
-            even if that is the one being rejected. The other one needs its own node.id and new directories; keep \
+            even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep \
             its old ones, which may have records",
     },
     Pair {
@@ -178,7 +174,7 @@ pub(super) const PAIRS: &[Pair] = &[
         text: "Two brokers likely have node.id 1: broker-9:9092 and broker-1:9092. After a restart or a move, wait \
             until the old session times out (default 9 s). If the broker is still rejected then, two are running. \
             Stop the node that got this id by mistake. The id must stay with the node that has its data in log.dirs, \
-            even if that is the one being rejected. The other one needs its own node.id and new directories; keep \
+            even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep \
             its old ones, which may have records",
     },
     Pair {
@@ -190,7 +186,7 @@ pub(super) const PAIRS: &[Pair] = &[
         evidence_frame: None,
         text: "node.id 1 is taken. After a restart or a move, wait until the old session times out (default 9 s). If \
             the broker is still rejected then, two are running. Stop the node that got this id by mistake. The id \
-            must stay with the node that has its data in log.dirs, even if that is the one being rejected. The other \
+            must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other \
             one needs its own node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -211,7 +207,7 @@ pub(super) const PAIRS: &[Pair] = &[
         evidence_frame: None,
         text: "This node.id is taken. After a restart or a move, wait until the old session times out (default 9 s). \
             If the broker is still rejected then, two are running. Stop the node that got this id by mistake. The id \
-            must stay with the node that has its data in log.dirs, even if that is the one being rejected. The other \
+            must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other \
             one needs its own node.id and new directories; keep its old ones, which may have records",
     },
     Pair {

@@ -31,8 +31,7 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "ShouldShutDown",
         evidence_frame: Some(3),
-        text: "Broker 1 is still waiting to shut down: partition leaders are being moved, or another broker is behind \
-               in the metadata log",
+        text: "Broker 1 is still waiting for permission to shut down",
     },
     Pair {
         rule: "shutdown_takes_long",
@@ -54,8 +53,7 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "ShouldShutDown",
         evidence_frame: Some(3),
-        text: "Broker 1 is still waiting to shut down: partition leaders are being moved, or another broker is behind \
-               in the metadata log",
+        text: "Broker 1 is still waiting for permission to shut down",
     },
 ];
 

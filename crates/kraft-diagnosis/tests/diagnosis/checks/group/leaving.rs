@@ -78,7 +78,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| replace_member(scenario, Some(Side::B)),
         field: "",
         evidence_frame: Some(1),
-        text: "Consumer worker-2 exited without leaving group billing, so its partitions waited for the session timeout (10 s). If it was not stopped on purpose, check its log",
+        text: "Consumer worker-2 disconnected without leaving group billing, so its partitions waited for the \
+            session timeout (10 s). If it was not stopped on purpose, check its log",
     },
     Pair {
         rule: "member_session_expired",

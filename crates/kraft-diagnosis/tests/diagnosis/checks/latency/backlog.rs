@@ -37,8 +37,8 @@ fn a_consumer_is_only_called_slower_than_its_producers_if_its_lag_grows() {
         });
         scenario.analysis.fired_rules()["consumer_slow"].text.clone()
     };
-    expect!["Consumer worker processes records more slowly than they arrive"].assert_eq(&words(90));
-    expect!["Consumer worker is behind, and spends 100 % of its time processing between fetches"].assert_eq(&words(0));
+    expect!["Consumer worker consumes records more slowly than they arrive"].assert_eq(&words(90));
+    expect!["Consumer worker is behind, and spends 100 % of its time between fetches"].assert_eq(&words(0));
 }
 
 #[test]

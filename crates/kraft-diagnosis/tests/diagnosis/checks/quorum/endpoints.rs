@@ -23,7 +23,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| respond_as_leaders(scenario, [1, 1]),
         field: "",
         evidence_frame: None,
-        text: "[::]:9093 routes to several controllers: 1 and 2. If this is a load balancer or a service, list each \
+        text: "[::]:9093 has responded as several controllers: 1 and 2. If this is a load balancer or a service, list each \
             controller's own address instead in controller.quorum.voters or controller.quorum.bootstrap.servers",
     },
 ];

@@ -47,7 +47,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "",
         evidence_frame: Some(17),
         text: "Two processes have node.id 9. Stop the node that got this id by mistake. The id must stay with the \
-            node that has its data in log.dirs, even if that is the one being rejected. The other one needs its own \
+            node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own \
             node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -57,7 +57,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "",
         evidence_frame: Some(17),
         text: "Two processes have node.id 9: ::1 and ::2. Stop the node that got this id by mistake. The id must \
-            stay with the node that has its data in log.dirs, even if that is the one being rejected. The other one \
+            stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one \
             needs its own node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -105,7 +105,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| redirect_to_leader(scenario, 2),
         field: "",
         evidence_frame: None,
-        text: "Node 9 stops each time it learns that node 2 is the leader. See its log. If it has \
+        text: "Node 9 stopped and restarted after it learned that node 2 is the leader. See its log. If it has \
                controller.quorum.voters, the ids there must include the leader's node.id",
     },
     Pair {
@@ -122,8 +122,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(1),
-        text: "Node 9 keeps restarting the metadata snapshot fetch: it never arrives in time. Check the network \
-               throughput, or raise controller.quorum.request.timeout.ms",
+        text: "Node 9 keeps restarting the metadata snapshot fetch. See its log. If the requests time out, check the \
+            network throughput, or raise controller.quorum.request.timeout.ms",
     },
 ];
 

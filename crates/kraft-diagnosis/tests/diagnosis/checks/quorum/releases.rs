@@ -14,8 +14,8 @@ pub(super) const PAIRS: &[Pair] = &[Pair {
     does_not_trigger: |scenario| restart_with_version(scenario, "3.9.1"),
     field: "",
     evidence_frame: Some(3),
-    text: "Node 9 runs Kafka 3.7, but metadata.version 21 (3.9-IV0) is finalized. It exits when it reads this level in the metadata \
-               log: upgrade it",
+    text: "Node 9 runs Kafka 3.7, but metadata.version 21 (3.9-IV0) is finalized. It has restarted. If its log shows \
+        that it cannot read this level, upgrade it",
 }];
 
 /// Node 9 reads a finalized feature level from the metadata log, and restarts with Kafka `version`.

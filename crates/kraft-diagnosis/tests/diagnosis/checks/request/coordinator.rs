@@ -68,8 +68,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| _ = join_group(scenario, "a", 0),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Consumer worker-2 cannot join group billing: other members do not support its assignors (range, sticky). Set the same \
-               partition.assignment.strategy on all of them",
+        text: "Consumer worker-2 cannot join group billing: the other members have a different protocol type, or do \
+            not support its assignors (range, sticky). Check that only this application uses the group id, and set \
+            the same partition.assignment.strategy on all members",
     },
 ];
 

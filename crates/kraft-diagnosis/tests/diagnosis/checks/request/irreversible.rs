@@ -77,7 +77,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| share_acknowledge(scenario, 6),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: Some(3),
-        text: "worker-1 acknowledges records of its topic too late: their lock has likely expired. Process records \
+        text: "worker-1 acknowledges records of its topic that it does not hold: their lock has likely expired. Process records \
                faster, or raise share.record.lock.duration.ms on the group. The records are delivered again",
     },
 ];

@@ -86,7 +86,8 @@ fn rejected_records_stay_a_problem_if_the_producer_goes_on_without_them() {
     assert_eq!(reported_rules(&dropped), ["records_rejected"]);
     assert_eq!(
         report(&dropped).problems[0].text.text,
-        "Client shop had 1 record for orders-0 rejected with MESSAGE_TOO_LARGE (10), and continued without retrying"
+        "Client shop had 1 record for orders-0 rejected with MESSAGE_TOO_LARGE (10), and continued without retrying \
+         the batch"
     );
     assert_eq!(reported_rules(&accepted_after(MESSAGE_TOO_LARGE, 0)), NOTHING);
     assert_eq!(

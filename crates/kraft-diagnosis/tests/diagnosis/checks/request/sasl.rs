@@ -91,8 +91,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_after_authentication(scenario, ALICE, 60_000),
         field: "",
         evidence_frame: Some(4),
-        text: "The SASL session of alice has expired: the server closes the connection. The client must re-authenticate in time \
-               (KIP-368)",
+        text: "The SASL session of alice had expired before this request. The client must re-authenticate in time, \
+            or Kafka closes the connection (KIP-368)",
     },
     Pair {
         // Re-authenticating in time starts a new session.
@@ -107,7 +107,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(4),
-        text: "The SASL session has expired: the server closes the connection. The client must re-authenticate in time (KIP-368)",
+        text: "The SASL session had expired before this request. The client must re-authenticate in time, or Kafka \
+            closes the connection (KIP-368)",
     },
     Pair {
         rule: "sasl_not_used",

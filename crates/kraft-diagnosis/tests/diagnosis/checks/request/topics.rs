@@ -15,7 +15,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| look_up_missing_topic(scenario, 19),
         field: "Topics[0].ErrorCode",
         evidence_frame: Some(4),
-        text: "Topic orders does not exist, but shop keeps requesting it. Check the name, or create the topic",
+        text: "Topic orders does not exist, but shop requests it. Check the name, or create the topic",
     },
     Pair {
         rule: "no_partition_leader",
@@ -23,8 +23,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| look_up_leaderless_topic(scenario, 4),
         field: "Topics[0].ErrorCode",
         evidence_frame: Some(4),
-        text: "Topic orders has partitions without a leader: clients cannot produce to or consume from them. The \
-               brokers with their replicas are likely down: restart them",
+        text: "Topic orders has partitions without a leader: clients cannot produce to or consume from them. Check \
+            whether the brokers with their replicas are down (kafka-topics.sh --describe), and start those",
     },
 ];
 

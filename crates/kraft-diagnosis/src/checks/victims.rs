@@ -1,0 +1,88 @@
+//! A consumer stalls if it cannot reach its broker, or waits for an open transaction. The checks for stalls only see the
+//! consumer, so their texts and remedies point to its application. This file takes that back for such a victim.
+
+use foldhash::HashMap;
+use kraft_state::State;
+use kraft_state::facts::ClientKey;
+use kraft_state::thresholds::MIN_OUTAGE_TIME;
+
+use super::delivery::reader::FETCH_STALLED;
+use super::delivery::standstill::OFFSET_STANDSTILL;
+use super::delivery::stuck::{COMMITS_STOPPED, CONSUMER_BLOCKED, GROUP_STUCK, PARTITION_NOT_FETCHED};
+use super::delivery::transactions::TRANSACTION_OPEN;
+use super::group::idle::MEMBER_IDLE;
+use super::words::consumer;
+use crate::episode::Episode;
+use crate::finalizer::Finalizer;
+use crate::open_episode::FailureSink;
+use crate::rule::{Blame, Rule};
+use crate::say;
+use crate::sentence::{Extent, Sentence};
+
+/// The symptoms that blame a consumer.
+static STALLS: [&Rule; 6] = [
+    &GROUP_STUCK,
+    &COMMITS_STOPPED,
+    &OFFSET_STANDSTILL,
+    &PARTITION_NOT_FETCHED,
+    &FETCH_STALLED,
+    &MEMBER_IDLE,
+];
+
+/// Rewords the stalls of victims. The new text names the server or the partition, by which it is folded under the fault.
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+    let mut faults: HashMap<_, Vec<_>> = HashMap::default();
+    for fault in out.engine().episodes() {
+        let symptom = fault.failure.symptom;
+        let blocks = (symptom.blame == Blame::Outage || *symptom == TRANSACTION_OPEN) && !fault.failure.is_excused();
+        if let (Some(client), true) = (fault.client(), blocks) {
+            faults.entry(client.host).or_default().push(fault.clone());
+        }
+    }
+    out.revise(&STALLS, |stall, _| {
+        let Some(client) = stall.client() else { return true };
+        let mut of_host = faults.get(&client.host).into_iter().flatten();
+        if let Some(meanwhile) = of_host.find_map(|fault| describe_fault(fault, stall, client, state)) {
+            let text = say!(
+                "{who} was stalled for {seconds} s, around the time when {meanwhile}",
+                who = consumer(client),
+                seconds = Extent::Seconds,
+                meanwhile
+            );
+            stall.failure.symptom = &CONSUMER_BLOCKED;
+            stall.failure.words = Some(Box::new((
+                text,
+                "Resolve that first, and check that the consumer catches up",
+            )));
+            stall.failure.citations.clear();
+            stall.causes.clear();
+        }
+        true
+    });
+}
+
+/// Describes a fault on the host of a stalled `client`. Returns `None` unless it concerns that client, and covers most
+/// of the stall.
+fn describe_fault(fault: &Episode, stall: &Episode, client: ClientKey, state: &State) -> Option<Sentence> {
+    let stalled = stall.failure.period();
+    let start = fault.failure.first.at.time;
+    let length = match &fault.past {
+        Some(past) => past.longest,
+        None => fault.failure.length(state.now, &state.capture.clock),
+    };
+    let end = fault.extent().last.time.max(start + length);
+    // A client only notices an outage at its timeout, and backs off before it connects again.
+    let is_concurrent = start - stalled.first.time <= MIN_OUTAGE_TIME && stalled.last.time - end <= MIN_OUTAGE_TIME;
+    if !is_concurrent || length * 2 < stalled.length() {
+        return None;
+    }
+    if *fault.failure.symptom == TRANSACTION_OPEN {
+        let [blocked, target] = [fault, stall].map(|episode| episode.failure.attributes.with(episode.component).target);
+        let target = target.filter(|target| blocked == Some(*target) && fault.client() == Some(client))?;
+        return Some(say!("an open transaction blocked {target}", target));
+    }
+    let server = fault.server()?;
+    let mut connections = state.connections_of(client);
+    let is_used = connections.any(|connection| connection.server() == Some(server) && connection.has_worked());
+    is_used.then(|| say!("connections or requests from its host to {server} failed", server))
+}
