@@ -250,6 +250,7 @@ fn records_are_counted_beyond_32_bits() {
     for port in 40_000..40_003 {
         let mut line = writer.open(port, 9092);
         writer.send(&mut line, End::Client, &produce(i32::MAX));
+        writer.send(&mut line, End::Server, &kraft_testing::produce::response(7, 1, 1));
     }
     let file = tshark().write("many-records.pcap", &writer.finish());
     assert_total(&["-r", &file], ("topics", "records_produced"), 3 * i32::MAX as u64);
@@ -274,7 +275,7 @@ fn produce(records: i32) -> Vec<u8> {
     let partition = PartitionProduceData::default().with_records(Some(batch_with_payload(0, 0, records, &[]).into()));
     let topic = TopicProduceData::default().with_name(TopicName(StrBytes::from_static_str("orders")));
     let request = ProduceRequest::default()
-        .with_acks(0)
+        .with_acks(1)
         .with_topic_data(vec![topic.with_partition_data(vec![partition])]);
     let mut bytes = vec![0, 0, 0, VERSION, 0, 0, 0, 1, 0, 1, b'k'];
     request
