@@ -193,8 +193,10 @@ fn keeps_recurring(sum: &Episode, now: Timestamp) -> bool {
     // After a recovery, earlier periods are only a reason to expect another one if they form a series. Those of a
     // consequence such as slowness do not, because each may have another culprit.
     let is_series = sum.parts.len() >= REPEATED as usize && sum.failure.symptom.blame != Blame::Consequence;
+    // A setback such as a restart always ends with a recovery. The fault is that it recurs.
+    let has_recovered = sum.recovered_at().is_some() && !sum.failure.is_setback;
     let recent = match sum.parts.last() {
-        Some(latest) if sum.recovered_at().is_some() && !is_series => latest,
+        Some(latest) if has_recovered && !is_series => latest,
         _ => sum,
     };
     let count = recent.past.as_ref().map_or(1, |past| past.count);
