@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 use kraft_net::Side;
-use kraft_protocol::util::{Cache, ConnectionId, Endpoint, FrameRef, Name, Timestamp};
+use kraft_protocol::util::{Cache, ConnectionId, Endpoint, FrameRef, Name, PduId, Timestamp};
 
 use crate::State;
 use crate::cluster::key::ClusterKey;
@@ -166,6 +166,12 @@ impl State {
         // exited, and then no later segment reveals that its last packets were dropped.
         let may_lack_end = matches!(senders, Senders::Host(_)) && self.may_lack_end_after(since);
         !may_lack_end && self.gap_after(senders, since).is_none()
+    }
+
+    /// Applies [`State::would_show`] to the time after `pdu`. Returns `true` if the frame of that PDU is unknown.
+    pub fn would_show_after(&self, senders: Senders, pdu: PduId) -> bool {
+        let since = self.capture.pdus.frame_ref(pdu);
+        since.is_none_or(|since| self.would_show(senders, since))
     }
 
     /// Whether the capture may have dropped the end of a connection whose last segment is `last`. Only a later segment

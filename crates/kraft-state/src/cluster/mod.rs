@@ -225,10 +225,9 @@ impl State {
         self.cluster.assumed_timeout.unwrap_or(DEFAULT_SESSION_TIMEOUT)
     }
 
-    /// Updates the bounds on a cluster's session timeout.
-    fn update_timeout_bounds(&mut self, cluster: Name, update: impl FnOnce(&mut SessionTimeoutBounds)) {
-        let key = self.cluster_key(cluster);
-        update(self.cluster.timeouts.entry(key));
+    /// The bounds on a cluster's session timeout, which are added if it has none yet.
+    fn timeout_bounds_mut(&mut self, cluster: Name) -> &mut SessionTimeoutBounds {
+        self.cluster.timeouts.entry(self.cluster_key(cluster))
     }
 
     /// Whether a node is known to be a broker or a controller.

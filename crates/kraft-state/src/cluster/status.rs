@@ -257,12 +257,12 @@ mod tests {
         for cluster in clusters {
             add_running_broker(&mut state, cluster);
         }
-        state.update_timeout_bounds(clusters[0], |timeout| {
-            timeout.record_fenced_after(TimeDelta::from_secs(18));
-        });
-        state.update_timeout_bounds(clusters[1], |timeout| {
-            timeout.record_fenced_after(TimeDelta::from_secs(6));
-        });
+        state
+            .timeout_bounds_mut(clusters[0])
+            .record_fenced_after(TimeDelta::from_secs(18));
+        state
+            .timeout_bounds_mut(clusters[1])
+            .record_fenced_after(TimeDelta::from_secs(6));
         state.now = at(30);
         let statuses = clusters.map(|cluster| final_status(&mut state, cluster));
         let over = ProcessStatus::SessionEnded(PduId(20), SessionEnd::TimedOut(TimeDelta::from_secs(6)));

@@ -141,30 +141,21 @@ fn record_result_in_process(facts: &Facts, request: PduId, epoch: Option<i64>, s
     let Some(Requester::Broker(process)) = state.connection(facts.connection).parties.requesters.at(request) else {
         return;
     };
-    if facts.error_code() == Some(NONE) {
-        state
-            .cluster
-            .brokers
-            .record_registration_result(process, Ok(epoch.unwrap_or(-1)), facts.pdu_ref());
-        state
-            .timeline
-            .changes
-            .record(facts.id, Change::RegistrationAccepted(process));
-        return;
-    }
-
-    // A response whose error code was not captured decides nothing.
-    let error = facts.error_code().unwrap_or(NONE);
+    let result = match facts.error_code() {
+        Some(NONE) => Ok(epoch.unwrap_or(-1)),
+        // A response whose error code was not captured decides nothing.
+        error => Err(error.unwrap_or(NONE)),
+    };
     state
         .cluster
         .brokers
-        .record_registration_result(process, Err(error), facts.pdu_ref());
-    if is_final_error(error) {
-        state
-            .timeline
-            .changes
-            .record(facts.id, Change::RegistrationRejected { process, error });
-    }
+        .record_registration_result(process, result, facts.pdu_ref());
+    let change = match result {
+        Ok(_) => Change::RegistrationAccepted(process),
+        Err(error) if is_final_error(error) => Change::RegistrationRejected { process, error },
+        Err(_) => return,
+    };
+    state.timeline.changes.record(facts.id, change);
 }
 
 /// Records whether the server of a response is the active controller of `cluster`.
@@ -241,11 +232,11 @@ fn infer_session_timeout(facts: &Facts, registration: &Registration, state: &mut
     };
     match facts.error_code() {
         Some(DUPLICATE_BROKER_REGISTRATION) => {
-            state.update_timeout_bounds(cluster, |bounds| bounds.record_survived(silence));
+            state.timeout_bounds_mut(cluster).record_survived(silence);
         }
         Some(NONE) => {
             let since_heartbeat = facts.now - heartbeat.history.last.time;
-            state.update_timeout_bounds(cluster, |bounds| bounds.record_expired_within(since_heartbeat));
+            state.timeout_bounds_mut(cluster).record_expired_within(since_heartbeat);
         }
         _ => {}
     }

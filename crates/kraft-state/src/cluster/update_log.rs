@@ -226,7 +226,7 @@ fn infer_session_timeout(facts: &Facts, entry: &LogEntry, cluster: Name, state: 
     let Some(heartbeat) = &mut broker.heartbeat else { return };
     let fenced_at = entry.written_at(heartbeat.history.last.time, facts.now);
     heartbeat.history.record_fencing(entry.offset, fenced_at, &mut bounds);
-    state.update_timeout_bounds(cluster, |known| *known = bounds);
+    *state.timeout_bounds_mut(cluster) = bounds;
 }
 
 /// Applies the changes of partitions, topics, configs and ACLs in `batches` of the metadata log.

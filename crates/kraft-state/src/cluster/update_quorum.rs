@@ -439,8 +439,7 @@ impl QuorumUpdater<'_> {
         if let Some(change) = change {
             self.record_change(change);
         }
-        self.state
-            .update_timeout_bounds(self.cluster, |bounds| bounds.record_fetch_offset(offset));
+        self.state.timeout_bounds_mut(self.cluster).record_fetch_offset(offset);
         if let Some(fetch) = log_fetch(facts) {
             self.state
                 .cluster
@@ -489,10 +488,8 @@ impl QuorumUpdater<'_> {
             self.node(replica).has_fetch_error = self.message.error != 0;
         }
         if self.message.error != 0 {
-            let Some(replica) = replica else { return };
-            let node = self.node(replica);
-            if leader.is_some() {
-                node.redirected_to = leader;
+            if let (Some(replica), Some(_)) = (replica, leader) {
+                self.node(replica).redirected_to = leader;
             }
             return;
         }
@@ -511,7 +508,8 @@ impl QuorumUpdater<'_> {
         // The records of a response that was not captured completely are unknown.
         if facts.is_complete {
             self.state
-                .update_timeout_bounds(self.cluster, |bounds| bounds.record_log_end(high_watermark, facts.now));
+                .timeout_bounds_mut(self.cluster)
+                .record_log_end(high_watermark, facts.now);
         }
     }
 

@@ -74,7 +74,7 @@ impl FailedHandshakes {
     fn rejected(rejection: TlsFailure, at: FrameRef) -> FailedHandshakes {
         FailedHandshakes {
             name: rejection.host.clone(),
-            attempts: Occurrences::after(None, at),
+            attempts: Occurrences::once(at),
             is_ended_by_client: rejection.is_ended_by_client,
             rejection: Some(rejection),
         }
@@ -248,7 +248,7 @@ impl Survey {
         } else if is_unanswered {
             let failed = FailedHandshakes {
                 name,
-                attempts: Occurrences::after(None, at),
+                attempts: Occurrences::once(at),
                 rejection: None,
                 is_ended_by_client,
             };

@@ -107,10 +107,7 @@ impl Timings {
             .cursor
             .partition_point(&self.entries, |entry| entry.response < response);
         let entry = self.entries.get(index).filter(|entry| entry.response == response)?;
-        let queue_and_service = match (entry.queue.get(), entry.service.get()) {
-            (Some(queue), Some(service)) => Some((queue, service)),
-            _ => None,
-        };
+        let queue_and_service = entry.queue.get().zip(entry.service.get());
         Some(Timing {
             sending: entry.sending.get()?,
             long_poll: entry.long_poll.get()?,

@@ -51,13 +51,15 @@ pub struct QuorumMessage<'a> {
     pub error: i64,
     /// The bytes of that error code in the PDU.
     pub range: ByteRange,
-    /// The fields of a request that its response does not repeat.
-    pub(crate) details: QuorumRequestDetails,
+    /// The leader epoch that the sender of a request knows. `None` in a response.
+    epoch: Option<i32>,
+    /// The directory id of the voter that a request is addressed to or changes. `None` in a response.
+    directory: Option<[u8; 16]>,
 }
 
 impl QuorumMessage<'_> {
     /// The `node.id` of the leader that the message names, or `None` if it names none.
-    pub(crate) fn leader_id(&self) -> Option<i32> {
+    pub fn leader_id(&self) -> Option<i32> {
         self.leader?.node
     }
 
@@ -73,20 +75,11 @@ impl QuorumMessage<'_> {
             content: Some(self.content),
             node: self.content.sender(self.leader).filter(|id| *id >= 0),
             cluster: self.cluster.map(|id| names.intern(NameKind::Cluster, id)),
-            epoch: self.details.epoch.map(i64::from),
-            voter: voter.map(|id| (id, self.details.directory)),
+            epoch: self.epoch.map(i64::from),
+            voter: voter.map(|id| (id, self.directory)),
             listener: request.cast().and_then(|request| first_listener(request, names)),
         }
     }
-}
-
-/// The fields of a request that explain an error in its response.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct QuorumRequestDetails {
-    /// The leader epoch that the sender knows.
-    pub(crate) epoch: Option<i32>,
-    /// The directory id of the voter that the request is addressed to or that it changes.
-    pub(crate) directory: Option<[u8; 16]>,
 }
 
 /// The leader of the quorum, according to the sender of a message.

@@ -6,9 +6,7 @@ use kraft_protocol::views::{
     VoterChangeRequest,
 };
 
-use super::{
-    LeaderAndEpoch, QuorumContent, QuorumMessage, QuorumRequestDetails, Vote, VoterChange, log_partition, node_id,
-};
+use super::{LeaderAndEpoch, QuorumContent, QuorumMessage, Vote, VoterChange, log_partition, node_id};
 use crate::facts::fetch::read_replica_id;
 
 /// Reads a quorum request. Returns `None` for any other message, or if too little of it was captured.
@@ -38,7 +36,8 @@ fn new_request(content: QuorumContent, cluster: Option<&[u8]>) -> QuorumMessage<
         leader: None,
         error: 0,
         range: ByteRange::WHOLE_PDU,
-        details: QuorumRequestDetails::default(),
+        epoch: None,
+        directory: None,
     }
 }
 
@@ -50,7 +49,7 @@ fn read_fetch(view: FetchRequest<'_>) -> Option<QuorumMessage<'_>> {
         epoch: partition.current_leader_epoch().unwrap_or(-1),
     };
     let mut request = new_request(content, view.cluster_id());
-    request.details.epoch = partition.current_leader_epoch();
+    request.epoch = partition.current_leader_epoch();
     Some(request)
 }
 
@@ -64,8 +63,8 @@ fn read_vote(view: VoteRequest<'_>) -> Option<QuorumMessage<'_>> {
         pre_vote: partition.pre_vote() == Some(true),
     };
     let mut request = new_request(QuorumContent::VoteRequest(vote), view.cluster_id());
-    request.details.epoch = Some(vote.epoch);
-    request.details.directory = partition.voter_directory_id();
+    request.epoch = Some(vote.epoch);
+    request.directory = partition.voter_directory_id();
     Some(request)
 }
 
@@ -76,8 +75,8 @@ fn read_begin_epoch(view: BeginQuorumEpochRequest<'_>) -> Option<QuorumMessage<'
     };
     let mut request = new_request(content, view.cluster_id());
     request.leader = LeaderAndEpoch::new(partition.leader_id(), partition.leader_epoch());
-    request.details.epoch = request.leader.map(|leader| leader.epoch);
-    request.details.directory = partition.voter_directory_id();
+    request.epoch = request.leader.map(|leader| leader.epoch);
+    request.directory = partition.voter_directory_id();
     Some(request)
 }
 
@@ -85,7 +84,7 @@ fn read_end_epoch(view: EndQuorumEpochRequest<'_>) -> Option<QuorumMessage<'_>> 
     let partition = log_partition(view.topics())?;
     let mut request = new_request(QuorumContent::EndEpoch, view.cluster_id());
     request.leader = LeaderAndEpoch::new(partition.leader_id(), partition.leader_epoch());
-    request.details.epoch = request.leader.map(|leader| leader.epoch);
+    request.epoch = request.leader.map(|leader| leader.epoch);
     Some(request)
 }
 
@@ -109,14 +108,14 @@ fn read_fetch_snapshot(view: FetchSnapshotRequest<'_>) -> Option<QuorumMessage<'
         position: partition.position()?,
     };
     let mut request = new_request(content, view.cluster_id());
-    request.details.epoch = partition.current_leader_epoch();
+    request.epoch = partition.current_leader_epoch();
     Some(request)
 }
 
 fn read_voter_change(view: VoterChangeRequest<'_>, change: VoterChange) -> Option<QuorumMessage<'_>> {
     let content = QuorumContent::VoterChangeRequest(change, view.voter_id()?);
     let mut request = new_request(content, view.cluster_id());
-    request.details.directory = view.voter_directory_id();
-    request.details.epoch = view.current_leader_epoch();
+    request.directory = view.voter_directory_id();
+    request.epoch = view.current_leader_epoch();
     Some(request)
 }

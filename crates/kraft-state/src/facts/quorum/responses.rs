@@ -8,7 +8,7 @@ use kraft_protocol::views::{
 };
 use smallvec::SmallVec;
 
-use super::{LeaderAndEpoch, QuorumContent, QuorumMessage, QuorumRequestDetails, VoterChange, log_partition, node_id};
+use super::{LeaderAndEpoch, QuorumContent, QuorumMessage, VoterChange, log_partition, node_id};
 
 /// The top-level errors of a Fetch response that only the quorum returns.
 const QUORUM_FETCH_ERRORS: [i64; 2] = [
@@ -49,7 +49,8 @@ fn new_response<'a>(
         leader,
         error: error.int()?,
         range: error.range(),
-        details: QuorumRequestDetails::default(),
+        epoch: None,
+        directory: None,
     })
 }
 
