@@ -102,7 +102,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 pub(super) fn follow_start(context: &Context, out: &mut Recorder) {
     let Some((cluster, id)) = context.subject else { return };
     let node = context.state.node_in(cluster, id);
-    let Some(record) = context.state.cluster.brokers.all.get(&node) else {
+    let Some(record) = context.broker else {
         return;
     };
     if record.status.is_fenced() && !record.is_down && record.shutdown_at.is_none() {
@@ -239,8 +239,7 @@ fn late_heartbeat(context: &Context) -> Option<(PduId, SessionEnd)> {
     if heartbeat.epoch != history.last.epoch {
         return None;
     }
-    let previous_frame = state.capture.pdus.frame_ref(request);
-    if previous_frame.is_some_and(|since| !state.would_show(facts.client.into(), since)) {
+    if !state.would_show_after(facts.client.into(), request) {
         return None;
     }
     if state.awaited_by(facts.client, history.last.time).is_some() {

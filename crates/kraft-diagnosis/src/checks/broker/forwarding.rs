@@ -28,8 +28,10 @@ pub(super) fn forwarding_stuck(context: &Context, out: &mut Recorder) {
     ) else {
         return;
     };
-    let rejected_at = context.state.capture.pdus.frame_ref(forward.request);
-    if rejected_at.is_some_and(|since| !context.state.would_show(context.facts.client.into(), since)) {
+    if !context
+        .state
+        .would_show_after(context.facts.client.into(), forward.request)
+    {
         return;
     }
     if context.facts.now - forward.began >= STALE && forward.server != context.facts.server {

@@ -5,8 +5,8 @@ use kraft_protocol::schema::error_codes;
 use kraft_protocol::views::BrokerHeartbeatRequest;
 use kraft_state::facts::{HeartbeatRequest, HeartbeatResponse, MessageContent, RequestInfo, offline_directories};
 
+use super::request::place;
 use crate::checks::context::Context;
-use crate::checks::controller;
 use crate::{Argument, Finding, LIKELY, Recorder, rules, say};
 
 rules! {
@@ -29,13 +29,8 @@ pub(super) fn on_request(context: &Context, request: BrokerHeartbeatRequest, out
     log_dir_offline(context, request, out);
 }
 
-/// Checks a BrokerHeartbeat response.
-pub(super) fn on_response(context: &Context, out: &mut Recorder) {
-    controller::on_response(context, cause, out);
-}
-
 /// The reason why a heartbeat is rejected.
-fn cause(context: &Context) -> Option<Finding> {
+pub(super) fn cause(context: &Context) -> Option<Finding> {
     (context.facts.error_code()? == STALE_BROKER_EPOCH).then(|| stale_broker_epoch(context))
 }
 
@@ -45,23 +40,23 @@ pub(super) fn broker_id(context: &Context) -> i32 {
 
 fn stale_epoch(context: &Context, request: BrokerHeartbeatRequest, out: &mut Recorder) {
     let accepted = context.broker.and_then(|broker| broker.accepted);
-    let found = request.broker_epoch_field();
-    if let (Some(accepted), Some((found, epoch))) = (accepted, found.and_then(|found| Some((found, found.int()?)))) {
-        if epoch != accepted.epoch {
-            let id = broker_id(context);
-            let cause = say!(
-                "Heartbeat from broker {id} does not match its registered epoch: {LIKELY}rejected with \
-                     STALE_BROKER_EPOCH (77)",
-                LIKELY,
-                id
-            )
-            .likely();
-            let finding = STALE_EPOCH
-                .at(found.range(), cause, "")
-                .citing(accepted.response)
-                .once_per((context.subject, epoch));
-            out.report_for(context.api(), finding);
-        }
+    let (Some(accepted), Some(epoch)) = (accepted, request.broker_epoch()) else {
+        return;
+    };
+    if epoch != accepted.epoch {
+        let id = broker_id(context);
+        let cause = say!(
+            "Heartbeat from broker {id} does not match its registered epoch: {LIKELY}rejected with \
+             STALE_BROKER_EPOCH (77)",
+            LIKELY,
+            id
+        )
+        .likely();
+        let finding = STALE_EPOCH
+            .at(place(request.broker_epoch_field()), cause, "")
+            .citing(accepted.response)
+            .once_per((context.subject, epoch));
+        out.report_for(context.api(), finding);
     }
 }
 
@@ -107,26 +102,22 @@ fn stale_broker_epoch(context: &Context) -> Finding {
     let given = context.broker.and_then(|broker| broker.accepted);
     let sent = beat(context).map(|beat| beat.epoch);
     let key = (context.subject, sent, given.map(|given| Some(given.epoch) == sent));
-    match (given, sent) {
-        (Some(given), Some(sent)) if given.epoch == sent => {
-            let cause = say!(
-                "The registration of broker {id} was replaced or removed: the controller no longer knows its epoch",
-                id
-            );
-            EPOCH_UNKNOWN.at(place, cause, "").citing(given.response).once_per(key)
-        }
-        (Some(given), Some(_)) => {
-            let cause = say!(
-                "Broker {id} uses an epoch that the controller rejects, and that is not the one of its last captured \
-                 registration",
-                id
-            );
-            EPOCH_UNKNOWN.at(place, cause, "").citing(given.response).once_per(key)
-        }
-        _ => {
-            let cause = say!("The controller does not know broker {id} or its epoch", id);
-            let remedy = "The registration was not captured";
-            EPOCH_UNKNOWN.at(place, cause, remedy).once_per(key)
-        }
-    }
+    let Some((given, sent)) = given.zip(sent) else {
+        let cause = say!("The controller does not know broker {id} or its epoch", id);
+        let remedy = "The registration was not captured";
+        return EPOCH_UNKNOWN.at(place, cause, remedy).once_per(key);
+    };
+    let cause = if given.epoch == sent {
+        say!(
+            "The registration of broker {id} was replaced or removed: the controller no longer knows its epoch",
+            id
+        )
+    } else {
+        say!(
+            "Broker {id} uses an epoch that the controller rejects, and that is not the one of its last captured \
+             registration",
+            id
+        )
+    };
+    EPOCH_UNKNOWN.at(place, cause, "").citing(given.response).once_per(key)
 }

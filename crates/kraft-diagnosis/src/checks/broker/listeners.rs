@@ -84,22 +84,18 @@ fn unusable_host(context: &Context, request: BrokerRegistrationRequest, out: &mu
     let mut is_usable = context.facts.is_complete;
     for found in hosts(request) {
         let Some(host) = found.text() else { continue };
-        let mut find = |cause: Sentence| {
-            is_usable = false;
-            out.report(UNUSABLE_HOST.at(found.range(), cause, "Check advertised.listeners"));
-        };
+
         let name = || context.name(NameKind::Host, host);
-        match host {
-            b"" => find(say!("Listener has no host")),
+        let cause = match host {
+            b"" => say!("Listener has no host"),
             _ if is_unreachable && is_loopback(host) => {
-                find(say!("Clients on other machines cannot reach {host}", host = name()));
+                say!("Clients on other machines cannot reach {host}", host = name())
             }
-            _ if is_wildcard(host) => find(say!(
-                "{host} is a wildcard, which clients cannot connect to",
-                host = name()
-            )),
-            _ => {}
-        }
+            _ if is_wildcard(host) => say!("{host} is a wildcard, which clients cannot connect to", host = name()),
+            _ => continue,
+        };
+        is_usable = false;
+        out.report(UNUSABLE_HOST.at(found.range(), cause, "Check advertised.listeners"));
     }
     if is_usable {
         out.recovery(out.origin.component.as_node(), Detail::Whole, any_of(&[&UNUSABLE_HOST]));
@@ -107,10 +103,11 @@ fn unusable_host(context: &Context, request: BrokerRegistrationRequest, out: &mu
 }
 
 fn local_listener(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
-    let hosts = hosts(request).filter_map(|found| Some((found, found.text()?)));
-    let mut local = hosts.filter(|(_, host)| is_loopback(host)).peekable();
-    if local.peek().is_some() && !context.facts.is_local && is_reachable(request) {
-        for (found, host) in local {
+    if context.facts.is_local || !is_reachable(request) {
+        return;
+    }
+    for found in hosts(request) {
+        if let Some(host) = found.text().filter(|host| is_loopback(host)) {
             let host = context.name(NameKind::Host, host);
             let cause = say!(
                 "Only clients on the broker's own machine can use the listener at {host}; remote clients have another listener",

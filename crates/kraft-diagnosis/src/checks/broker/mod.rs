@@ -22,6 +22,7 @@ use kraft_protocol::views::Body;
 use kraft_state::{State, Transition};
 
 use crate::checks::context::Context;
+use crate::checks::controller;
 use crate::{Component, Detail, Finalizer, Recorder, Rule, any_of};
 
 /// The rules of each file.
@@ -59,7 +60,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
             migration::migration_waits(context, out);
         }
         Body::BrokerHeartbeatResponse(_) => {
-            heartbeat::on_response(context, out);
+            controller::on_response(context, heartbeat::cause, out);
             fencing::still_fenced(context, out);
             fencing::follow_start(context, out);
             shutdown::takes_long(context, out);

@@ -7,8 +7,8 @@ use kraft_protocol::bytes::{ByteRange, FoundValue};
 use kraft_protocol::schema::METADATA_VERSION;
 use kraft_protocol::util::{Direction, Endpoint, PduId};
 use kraft_protocol::views::BrokerRegistrationRequest;
+use kraft_state::Cluster;
 use kraft_state::facts::{Facts, MessageContent, RegistrationOrigin};
-use kraft_state::{Cluster, RegistrationAttempt};
 
 use super::duplicates::{COMPARED, for_duplicates};
 use super::features::{finalized_levels, registration, unsupported_levels};
@@ -75,7 +75,7 @@ pub(super) fn on_request(context: &Context, request: BrokerRegistrationRequest, 
     amended(context, request, out);
 }
 
-pub(super) fn id(facts: &Facts) -> Option<i32> {
+fn id(facts: &Facts) -> Option<i32> {
     facts.broker().map(|(_, id)| id)
 }
 
@@ -257,31 +257,23 @@ fn odd_cluster_id(request: BrokerRegistrationRequest, out: &mut Recorder) {
     let Some(id) = request.cluster_id() else {
         return;
     };
-    let place = place(request.cluster_id_field());
-    let mut find = |cause: Sentence| {
-        out.report(NONSTANDARD_CLUSTER_ID.at(place, cause, "It must match the controller's exactly"));
-    };
+
     let is_base64 = id
         .iter()
         .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'));
-    match id.len() {
-        0 => find(say!("Cluster id is empty")),
+    let cause = match id.len() {
+        0 => say!("Cluster id is empty"),
         // 22 characters contain 132 bits. Only the upper two bits of the last character belong to the UUID.
-        22 if is_base64 => {
-            if !matches!(id[21], b'A' | b'Q' | b'g' | b'w') {
-                find(
-                    say!(
-                        "Cluster id was {LIKELY}mistyped or cut off: no 22-character UUID ends like that",
-                        LIKELY
-                    )
-                    .likely(),
-                );
-            }
-        }
-        _ => find(say!(
-            "Cluster id is not 22 characters of URL-safe base64, as Kafka's tools generate it"
-        )),
-    }
+        22 if is_base64 && matches!(id[21], b'A' | b'Q' | b'g' | b'w') => return,
+        22 if is_base64 => say!(
+            "Cluster id was {LIKELY}mistyped or cut off: no 22-character UUID ends like that",
+            LIKELY
+        )
+        .likely(),
+        _ => say!("Cluster id is not 22 characters of URL-safe base64, as Kafka's tools generate it"),
+    };
+    let remedy = "It must match the controller's exactly";
+    out.report(NONSTANDARD_CLUSTER_ID.at(place(request.cluster_id_field()), cause, remedy));
 }
 
 fn zk_migration(request: BrokerRegistrationRequest, out: &mut Recorder) {
@@ -304,53 +296,45 @@ fn rack_missing(context: &Context, request: BrokerRegistrationRequest, out: &mut
     }
 }
 
-/// The last attempt, if this request repeats it.
-fn last_attempt<'a>(context: &Context<'a>, request: BrokerRegistrationRequest) -> Option<&'a RegistrationAttempt> {
-    let last = context.broker?.last_attempt.as_ref()?;
-    let is_repeated = Some(last.incarnation) == request.incarnation_id() && !last.is_accepted;
-    if is_repeated { Some(last) } else { None }
-}
-
 fn retry(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
-    let (Some(last), Some(id)) = (last_attempt(context, request), id(context.facts)) else {
+    let last = context.broker.and_then(|broker| broker.last_attempt);
+    let (Some(last), Some(id)) = (last, id(context.facts)) else {
         return;
     };
-    let mut find = |cause: Sentence, remedy: &'static str| {
-        out.report(RETRY.says(cause, remedy).citing(last.request));
-    };
+    if last.is_accepted || Some(last.incarnation) != request.incarnation_id() {
+        return;
+    }
+
     let known = context.state.connection(last.connection);
-    match (last.error.map(Argument::Error), known.closed_by()) {
-        (Some(error), _) => find(
+    let (cause, remedy) = match (last.error.map(Argument::Error), known.closed_by()) {
+        (Some(error), _) => (
             say!("Broker {id} retries its registration after {error}", id, error),
             "",
         ),
-        (None, by) if known.transport.is_one_sided() || by.is_none() && !known.transport.has_server_data => {
-            find(
-                say!(
-                    "Broker {id} retries its registration: nothing from the controller was captured on the last connection",
-                    id
-                ),
-                "",
-            );
-        }
-        (None, Some(Direction::Response)) => find(
+        (None, by) if known.transport.is_one_sided() || by.is_none() && !known.transport.has_server_data => (
+            say!(
+                "Broker {id} retries its registration: nothing from the controller was captured on the last connection",
+                id
+            ),
+            "",
+        ),
+        (None, Some(Direction::Response)) => (
             say!("Broker {id} got no response: the server closed the last connection", id),
             "Compare its security protocol with the controller listener's, and see the controller's log",
         ),
-        (None, Some(Direction::Request)) => find(
+        (None, Some(Direction::Request)) => (
             say!("Broker {id} got no response and closed the last connection", id),
             "See the controller log",
         ),
-        (None, None) => {
-            find(
-                say!(
-                    "Broker {id} retries its registration: its last attempt has had no response yet",
-                    id
-                ),
-                "",
-            );
-        }
-    }
+        (None, None) => (
+            say!(
+                "Broker {id} retries its registration: its last attempt has had no response yet",
+                id
+            ),
+            "",
+        ),
+    };
+    out.report(RETRY.says(cause, remedy).citing(last.request));
 }
 
 fn amended(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {

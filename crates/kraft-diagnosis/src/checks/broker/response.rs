@@ -18,7 +18,7 @@ use super::duplicates::for_duplicates;
 use super::features::{inverted_ranges, lacks_metadata_version, unsupported_levels};
 use super::heartbeat::EPOCH_UNKNOWN;
 use super::listeners::unknown_protocol;
-use super::request::{COPIED, WITH_LOG_DIRS, duplicate_directory, foreign_directory, reserved_directory};
+use super::request::{COPIED, WITH_LOG_DIRS, duplicate_directory, foreign_directory, place, reserved_directory};
 use crate::checks::context::Context;
 use crate::checks::controller;
 use crate::checks::twins::{self, same_id};
@@ -220,11 +220,10 @@ pub(super) fn timeout(context: &Context) -> Sentence {
 }
 
 fn throttled(response: BrokerRegistrationResponse, out: &mut Recorder) {
-    let found = response.throttle_time_ms_field();
-    if let Some((found, 1..)) = found.and_then(|found| Some((found, found.int()?))) {
+    if response.throttle_time_ms() > Some(0) {
         let cause = "A quota throttled the request";
         let remedy = "The response has the throttle time";
-        out.report(THROTTLED.at(found.range(), cause, remedy));
+        out.report(THROTTLED.at(place(response.throttle_time_ms_field()), cause, remedy));
     }
 }
 

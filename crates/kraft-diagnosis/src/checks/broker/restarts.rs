@@ -6,9 +6,10 @@ use kraft_state::thresholds::{FAILED_START, REPEATED};
 use kraft_state::{LifeCycleSteps, NodeId, Occurrences, Stage, State};
 
 use super::fencing::{BROKER_NOT_UNFENCED, BROKER_WAS_FENCED};
+use crate::checks::context::broker_of;
 use crate::{
-    Argument, Circumstance, Citation, Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence,
-    Recorder, Sentence, any_of, rules, say,
+    Circumstance, Citation, Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder,
+    Sentence, any_of, measured, rules, say,
 };
 
 rules! {
@@ -65,15 +66,7 @@ pub(super) fn on_steps(node: NodeId, steps: &LifeCycleSteps, out: &mut Recorder)
 /// of each start.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.resolve(&[&BROKER_STOPS_AFTER_START], |episode, state| {
-        let Component::Broker(node) = episode.component else {
-            return false;
-        };
-        let start = state
-            .cluster
-            .brokers
-            .all
-            .get(&node)
-            .and_then(|record| record.fresh_start);
+        let start = broker_of(episode, state).and_then(|record| record.fresh_start);
         start.is_some_and(|start| state.now - start.at.time >= FAILED_START)
     });
 
@@ -104,7 +97,7 @@ fn explain_loop(node: NodeId, starts: Occurrences<PduRef>, state: &State, out: &
     let cause = say!(
         "Broker {id} has started {times} times, and {stages}",
         id = node.id,
-        times = Argument::Measure(starts.count.into()),
+        times = measured(starts.count),
         stages = describe_stages(&stages, starts.count)
     );
     let accepted = processes.iter().filter_map(|process| process.accepted);

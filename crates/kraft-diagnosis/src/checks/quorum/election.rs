@@ -1,12 +1,10 @@
 //! Elections: votes, rejected candidates, and new leaders.
 
-use kraft_protocol::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_RESPONSE};
-use kraft_protocol::util::PduId;
 use kraft_protocol::views::View;
 use kraft_state::facts::{Facts, LeaderAndEpoch, QuorumContent, Vote, quorum};
 use kraft_state::raft::{follows_another_leader, named_leader, resigned_leader};
 use kraft_state::thresholds::STALE;
-use kraft_state::{Leader, LeaderUpdate, NodeState, Quorum, Resignation};
+use kraft_state::{Leader, LeaderUpdate, Quorum, Resignation};
 
 use super::context::{QuorumContext, quorum_of};
 use crate::checks::storage::RESTORE_CONTROLLERS;
@@ -39,38 +37,38 @@ rules! {
 
 /// Checks votes, resignations, and the leader that a message names.
 pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
-    match context.facts.kind.id {
-        id if id == VOTE_RESPONSE.id => {
-            vote_granted(context, out);
-            vote_refused(context, out);
-            candidate_rejected(context, out);
+    match (context.raft.content, context.asked()) {
+        (QuorumContent::VoteResponse { granted }, Some(QuorumContent::VoteRequest(vote)))
+            if context.raft.error == 0 =>
+        {
+            if granted {
+                vote_granted(context, vote, out);
+            } else {
+                vote_refused(context, vote, out);
+                candidate_rejected(context, vote, out);
+            }
         }
-        id if id == END_QUORUM_EPOCH_REQUEST.id => {
-            leader_resigned(context, out);
-            late_resignation(context, out);
-        }
+        (QuorumContent::EndEpoch, _) => leader_resigned(context, out),
         _ => {}
     }
-    leader_changed(context, out);
-    metadata_lost(context, out);
-    leader_gave_up(context, out);
-    two_leaders(context, out);
-}
-
-/// The vote that a response is about, and whether it was granted.
-fn answered_vote(context: &QuorumContext) -> Option<(Vote, bool)> {
-    match (context.raft.content, context.asked()?) {
-        (QuorumContent::VoteResponse { granted }, QuorumContent::VoteRequest(vote)) if context.raft.error == 0 => {
-            Some((vote, granted))
+    let named = context.raft.leader.and_then(|claim| named_leader(claim, context.facts));
+    let (Some(new), Some(quorum)) = (named, context.quorum) else {
+        return;
+    };
+    let update = quorum.compare_leader(new);
+    if update == LeaderUpdate::New {
+        if let Some(before) = quorum.leader() {
+            leader_changed(context, new, before, out);
         }
-        _ => None,
+        metadata_lost(context, new, quorum, out);
+    }
+    leader_gave_up(context, quorum, out);
+    if let LeaderUpdate::Conflict(known) = update {
+        two_leaders(context, new, known, out);
     }
 }
 
-fn vote_granted(context: &QuorumContext, out: &mut Recorder) {
-    let Some((vote, true)) = answered_vote(context) else {
-        return;
-    };
+fn vote_granted(context: &QuorumContext, vote: Vote, out: &mut Recorder) {
     let before = context
         .node(vote.candidate)
         .map_or(0, |node| node.votes(vote.epoch, vote.pre_vote));
@@ -91,10 +89,7 @@ fn vote_granted(context: &QuorumContext, out: &mut Recorder) {
 }
 
 /// Reported once if a candidate repeatedly asks the same voter.
-fn vote_refused(context: &QuorumContext, out: &mut Recorder) {
-    let Some((vote, false)) = answered_vote(context) else {
-        return;
-    };
+fn vote_refused(context: &QuorumContext, vote: Vote, out: &mut Recorder) {
     if context
         .node(vote.candidate)
         .is_some_and(|candidate| candidate.was_rejected(&vote))
@@ -128,11 +123,7 @@ fn vote_refused(context: &QuorumContext, out: &mut Recorder) {
     if let Some(voter) = voter.filter(|voter| voter.log_end_offset > Some(vote.last_offset)) {
         return find(Some(voter.last_pdu), say!("its log is shorter than this voter's"));
     }
-    if let Some((voters, seen)) = context
-        .quorum
-        .map(Quorum::voters)
-        .and_then(|(voters, seen)| Some((voters, seen?)))
-    {
+    if let Some((voters, Some(seen))) = context.quorum.map(Quorum::voters) {
         // If this voter is not one of them either, the voters have changed since.
         let is_current = vote.voter.is_none_or(|voter| voters.contains(&voter));
         if is_current && !voters.contains(&vote.candidate) {
@@ -150,32 +141,15 @@ fn vote_refused(context: &QuorumContext, out: &mut Recorder) {
     );
 }
 
-/// A candidate that the voters have long rejected because they follow a leader.
-struct RejectedCandidate {
-    /// The `node.id` of the candidate.
-    candidate: i32,
-    /// The first rejected request.
-    since: PduId,
-}
-
-/// Detects a Vote response that shows such a candidate.
-fn rejected_candidate(context: &QuorumContext) -> Option<RejectedCandidate> {
-    let (vote, is_granted) = answered_vote(context)?;
-    let rejected = context.node(vote.candidate)?.rejected_votes?;
-    if is_granted || !rejected.is_long(context.facts.now) || !follows_another_leader(context.raft, vote) {
-        return None;
-    }
-    Some(RejectedCandidate {
-        candidate: vote.candidate,
-        since: rejected.since,
-    })
-}
-
 /// Records a candidate that the voters keep rejecting. The episode lasts until the node fetches the log again.
-fn candidate_rejected(context: &QuorumContext, out: &mut Recorder) {
-    let Some(RejectedCandidate { candidate, since }) = rejected_candidate(context) else {
+fn candidate_rejected(context: &QuorumContext, vote: Vote, out: &mut Recorder) {
+    let candidate = vote.candidate;
+    let Some(rejected) = context.node(candidate).and_then(|node| node.rejected_votes) else {
         return;
     };
+    if !rejected.is_long(context.facts.now) || !follows_another_leader(context.raft, vote) {
+        return;
+    }
     let text = say!(
         "The voters have rejected node {node} as a candidate for {seconds} s, because they follow a leader",
         node = candidate,
@@ -186,35 +160,32 @@ fn candidate_rejected(context: &QuorumContext, out: &mut Recorder) {
     let at = context.facts.pdu_ref();
     let failure = Failure::new(&CANDIDATE_REJECTED, at)
         .saying(text, remedy)
-        .since(context.state.capture.pdus.pdu_ref(since).unwrap_or(at))
+        .since(context.state.capture.pdus.pdu_ref(rejected.since).unwrap_or(at))
         .lasting(Persistence::Final);
     out.failure(Component::Node(context.common.cluster().node(candidate)), failure);
 }
 
-/// The node that resigns, and its epoch.
-fn ended(context: &QuorumContext) -> Option<(i32, i32)> {
-    match (context.raft.content, context.raft.leader) {
-        (
-            QuorumContent::EndEpoch,
-            Some(LeaderAndEpoch {
-                node: Some(node),
-                epoch,
-            }),
-        ) => Some((node, epoch)),
-        _ => None,
-    }
-}
-
 /// Reported once, although the leader informs each voter.
 fn leader_resigned(context: &QuorumContext, out: &mut Recorder) {
-    let Some((node, epoch)) = ended(context) else {
+    let Some(LeaderAndEpoch {
+        node: Some(node),
+        epoch,
+    }) = context.raft.leader
+    else {
         return;
     };
-    let is_over = context
-        .quorum
-        .and_then(Quorum::leader)
-        .is_some_and(|leader| leader.epoch > epoch);
-    if is_over || context.node(node).is_some_and(|known| known.has_ended_epoch(epoch)) {
+    if context.node(node).is_some_and(|known| known.has_ended_epoch(epoch)) {
+        return;
+    }
+    let latest = context.quorum.and_then(Quorum::leader);
+    if let Some(leader) = latest.filter(|leader| leader.epoch > epoch) {
+        let cause = say!(
+            "Node {node} resigns, but node {leader} already leads a later epoch",
+            node,
+            leader = leader.node
+        );
+        let remedy = say!("Node {node} was {LIKELY}paused or cut off", LIKELY, node).likely();
+        out.report(LATE_RESIGNATION.says(cause, remedy).citing(leader.pdu));
         return;
     }
     let Some(request) = context.facts.message.cast() else {
@@ -237,44 +208,7 @@ fn leader_resigned(context: &QuorumContext, out: &mut Recorder) {
     out.report(LEADER_RESIGNED.says(cause, remedy));
 }
 
-fn late_resignation(context: &QuorumContext, out: &mut Recorder) {
-    let Some((node, epoch)) = ended(context) else {
-        return;
-    };
-    let later = context
-        .quorum
-        .and_then(Quorum::leader)
-        .filter(|leader| leader.epoch > epoch);
-    let is_repeated = context.node(node).is_some_and(|known| known.has_ended_epoch(epoch));
-    if let (Some(leader), false) = (later, is_repeated) {
-        let cause = say!(
-            "Node {node} resigns, but node {leader} already leads a later epoch",
-            node,
-            leader = leader.node
-        );
-        let remedy = say!("Node {node} was {LIKELY}paused or cut off", LIKELY, node).likely();
-        out.report(LATE_RESIGNATION.says(cause, remedy).citing(leader.pdu));
-    }
-}
-
-/// The leader that a message names, and what was known about its quorum.
-fn named<'a>(context: &QuorumContext<'a>) -> Option<(Leader, &'a Quorum)> {
-    Some((named_leader(context.raft.leader?, context.facts)?, context.quorum?))
-}
-
-/// A change of leader: the new one, the previous one, and their quorum.
-fn change<'a>(context: &QuorumContext<'a>) -> Option<(Leader, Leader, &'a Quorum)> {
-    let (new, quorum) = named(context)?;
-    if quorum.compare_leader(new) != LeaderUpdate::New {
-        return None;
-    }
-    Some((new, quorum.leader()?, quorum))
-}
-
-fn leader_changed(context: &QuorumContext, out: &mut Recorder) {
-    let Some((new, before, _)) = change(context) else {
-        return;
-    };
+fn leader_changed(context: &QuorumContext, new: Leader, before: Leader, out: &mut Recorder) {
     let node = new.node;
     let last = before.node;
     let cause = if node == last {
@@ -301,20 +235,13 @@ fn election(facts: &Facts, before: Leader) -> Failure {
 
 /// Reports a new leader whose log ends before the known high watermark. Raft guarantees that a leader has all committed
 /// records, so the voters that elected it cannot have the logs in which these records were committed.
-fn metadata_lost(context: &QuorumContext, out: &mut Recorder) {
-    let Some((new, quorum)) = named(context).filter(|(new, quorum)| quorum.compare_leader(*new) == LeaderUpdate::New)
-    else {
+fn metadata_lost(context: &QuorumContext, new: Leader, quorum: &Quorum, out: &mut Recorder) {
+    let Some(node) = context.node(new.node) else { return };
+    let Some((last, committed)) = node.log_end_offset.zip(quorum.high_watermark()) else {
         return;
     };
-    let leader = context.node(new.node);
-    let has_asked = |node: &&NodeState| node.candidacy.is_some_and(|(epoch, _)| epoch == new.epoch);
-    let Some((node, (last, committed))) = leader
-        .filter(has_asked)
-        .and_then(|node| Some((node, node.log_end_offset.zip(quorum.high_watermark())?)))
-    else {
-        return;
-    };
-    if last.saturating_add(2) < committed {
+    let has_asked = node.candidacy.is_some_and(|(epoch, _)| epoch == new.epoch);
+    if has_asked && last.saturating_add(2) < committed {
         let id = new.node;
         let log = if last <= 0 { "an empty" } else { "a shorter" };
         let cause = say!(
@@ -331,13 +258,12 @@ fn metadata_lost(context: &QuorumContext, out: &mut Recorder) {
 }
 
 /// Reported once per epoch.
-fn leader_gave_up(context: &QuorumContext, out: &mut Recorder) {
+fn leader_gave_up(context: &QuorumContext, quorum: &Quorum, out: &mut Recorder) {
     let Some(Resignation { node, epoch, .. }) = resigned_leader(context.facts, context.raft, context.state) else {
         return;
     };
-    let led = context
-        .quorum
-        .and_then(Quorum::leader)
+    let led = quorum
+        .leader()
         .filter(|leader| (leader.node, leader.epoch) == (node, epoch));
     let is_repeated = context.node(node).is_some_and(|known| known.has_resigned(epoch));
     if let (Some(led), false) = (led, is_repeated) {
@@ -348,11 +274,10 @@ fn leader_gave_up(context: &QuorumContext, out: &mut Recorder) {
 }
 
 /// Reported once per epoch, and only if the cluster id is known. Otherwise, the leaders may belong to different clusters.
-fn two_leaders(context: &QuorumContext, out: &mut Recorder) {
-    let Some((new, quorum)) = named(context) else { return };
+fn two_leaders(context: &QuorumContext, new: Leader, known: Leader, out: &mut Recorder) {
     let is_named = !context.state.names.bytes(context.cluster_id).is_empty();
 
-    if let (LeaderUpdate::Conflict(known), true) = (quorum.compare_leader(new), is_named) {
+    if is_named {
         let one = known.node.min(new.node);
         let other = known.node.max(new.node);
         let cause = say!("Nodes {one} and {other} are both leaders in the same epoch", one, other);

@@ -69,25 +69,19 @@ fn shared_address(context: &QuorumContext, out: &mut Recorder) {
     if context.raft.error != 0 {
         return;
     }
-    let known = context
-        .state
-        .endpoints
-        .servers
-        .get(context.facts.server)
-        .node
-        .and_then(|number| context.state.cluster.quorum_nodes.get(number));
-    let now = context.raft.leader.and_then(|claim| claim.node);
-    let Some((known, now)) = known
-        .map(|known| known.node)
-        .zip(now)
-        .filter(|(known, now)| known != now)
-    else {
+    let server = context.facts.server;
+    let Some(id) = context.state.endpoints.servers.get(server).node else {
         return;
     };
+    let (Some(known), Some(now)) = (context.state.cluster.quorum_nodes.get(id), context.raft.leader_id()) else {
+        return;
+    };
+    if known.node == now {
+        return;
+    }
 
-    let server = context.facts.server;
-    let one = known.min(now);
-    let other = known.max(now);
+    let one = known.node.min(now);
+    let other = known.node.max(now);
     let cause = say!(
         "{server} has responded as several controllers: {one} and {other}",
         server,
@@ -99,6 +93,6 @@ fn shared_address(context: &QuorumContext, out: &mut Recorder) {
     let finding = SHARED_ADDRESS
         .says(cause, remedy)
         .of(quorum_of(context.common))
-        .once_per(context.facts.server);
+        .once_per(server);
     out.report(finding);
 }

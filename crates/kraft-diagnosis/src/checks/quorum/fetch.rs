@@ -136,8 +136,10 @@ fn not_registered(context: &QuorumContext, node: i32, error: i64, out: &mut Reco
     let Some(reader) = context.state.unidentified_log_reader(fetcher) else {
         return out.recovery(Component::Node(fetcher), Detail::Whole, any_of(&[&NODE_NOT_REGISTERED]));
     };
-    let first_response = context.state.capture.pdus.frame_ref(reader.first);
-    if first_response.is_some_and(|since| !context.state.would_show(context.facts.client.into(), since)) {
+    if !context
+        .state
+        .would_show_after(context.facts.client.into(), reader.first)
+    {
         return;
     }
     let waited = context.facts.now - reader.began;

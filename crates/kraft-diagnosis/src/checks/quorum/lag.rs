@@ -3,7 +3,7 @@
 use kraft_protocol::schema::messages::{
     FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE,
 };
-use kraft_protocol::util::{Endpoint, PduId};
+use kraft_protocol::util::Endpoint;
 use kraft_state::facts::QuorumContent;
 use kraft_state::raft::{fetches_from_itself, has_waited, is_duplicate_node, log_fetch, silent_voters};
 use kraft_state::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT, STALE};
@@ -57,13 +57,7 @@ rules! {
 /// Checks the messages with which nodes fetch the log and its snapshots.
 pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
     match context.facts.kind.id {
-        id if id == FETCH_REQUEST.id => {
-            controller_id_twice(context, out);
-            node_id_twice(context, out);
-            replica_stalled(context, out);
-            fetch_gap(context, out);
-            removed_voter_goes_on(context, out);
-        }
+        id if id == FETCH_REQUEST.id => on_fetch_request(context, out),
         id if id == FETCH_RESPONSE.id => {
             majority_silent(context, out);
             stops_at_leader(context, out);
@@ -72,6 +66,28 @@ pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
         id if id == FETCH_SNAPSHOT_RESPONSE.id => snapshot_slow(context, out),
         _ => {}
     }
+}
+
+fn on_fetch_request(context: &QuorumContext, out: &mut Recorder) {
+    let QuorumContent::FetchRequest {
+        replica: Some(replica),
+        offset,
+        ..
+    } = context.raft.content
+    else {
+        return;
+    };
+    controller_id_twice(context, replica, out);
+    let (Some(node), Some(quorum)) = (context.node(replica), context.quorum) else {
+        return;
+    };
+    node_id_twice(context, replica, node, out);
+    // Without a leader, no node makes progress, and another rule reports that.
+    if quorum.leaderless().is_none() {
+        replica_stalled(context, replica, node, offset, out);
+    }
+    fetch_gap(context, replica, node, quorum, out);
+    removed_voter_goes_on(context, replica, node, out);
 }
 
 /// Ends the episodes of the nodes that make progress in the metadata log again, and adds the nodes that have
@@ -118,24 +134,8 @@ fn left_at_leader(id: i32, node: &NodeState, state: &State) -> Option<Failure> {
     Some(failure.lasting(Persistence::Final).given(Circumstance::FewAttempts))
 }
 
-/// The node that sends a Fetch request: its id and offset, and what was known about it and its quorum.
-fn asking<'a>(context: &QuorumContext<'a>) -> Option<(i32, i64, &'a NodeState, &'a Quorum)> {
-    let QuorumContent::FetchRequest {
-        replica: Some(replica),
-        offset,
-        ..
-    } = context.raft.content
-    else {
-        return None;
-    };
-    Some((replica, offset, context.node(replica)?, context.quorum?))
-}
-
 /// Reported once per node.
-fn node_id_twice(context: &QuorumContext, out: &mut Recorder) {
-    let Some((replica, _, node, _)) = asking(context) else {
-        return;
-    };
+fn node_id_twice(context: &QuorumContext, replica: i32, node: &NodeState, out: &mut Recorder) {
     let Some(rival) = log_fetch(context.facts).and_then(|turn| node.fetches.newly_proven_duplicate(turn)) else {
         return;
     };
@@ -158,14 +158,8 @@ fn node_id_twice(context: &QuorumContext, out: &mut Recorder) {
 }
 
 /// Reports a node that fetches the metadata log from a controller with the same `node.id`.
-fn controller_id_twice(context: &QuorumContext, out: &mut Recorder) {
+fn controller_id_twice(context: &QuorumContext, node: i32, out: &mut Recorder) {
     let facts = context.facts;
-    let QuorumContent::FetchRequest {
-        replica: Some(node), ..
-    } = context.raft.content
-    else {
-        return;
-    };
     let cluster = context.cluster_id;
     if fetches_from_itself(facts, cluster, node, context.state)
         && is_duplicate_node(facts, context.raft, cluster, node, context.state)
@@ -193,7 +187,7 @@ fn stops_at_leader(context: &QuorumContext, out: &mut Recorder) {
         return;
     }
     let replica = context.common.session.replica;
-    let leader = context.raft.leader.and_then(|claim| claim.node);
+    let leader = context.raft.leader_id();
     let Some((node, leader)) = replica.zip(leader) else {
         return;
     };
@@ -243,11 +237,8 @@ fn registered(context: &QuorumContext, id: i32) -> Option<[Endpoint; 2]> {
     (accepted.incarnation != last.incarnation).then(|| twins::locate(accepted.origin, last.origin))?
 }
 
-/// Reported once per offset. Without a leader, no node makes progress, and another rule reports that.
-fn replica_stalled(context: &QuorumContext, out: &mut Recorder) {
-    let Some((replica, offset, node, quorum)) = asking(context) else {
-        return;
-    };
+/// Reported once per offset.
+fn replica_stalled(context: &QuorumContext, replica: i32, node: &NodeState, offset: i64, out: &mut Recorder) {
     let Some(stalled) = node.stalled_for(context.facts.now) else {
         return;
     };
@@ -255,7 +246,7 @@ fn replica_stalled(context: &QuorumContext, out: &mut Recorder) {
         return;
     };
     // A node that fetches a snapshot makes no progress in the log meanwhile.
-    if stalled >= LONG_FETCH_PAUSE && node.snapshot.is_none() && quorum.leaderless().is_none() {
+    if stalled >= LONG_FETCH_PAUSE && node.snapshot.is_none() {
         let since = reading.behind.map_or(reading.since, |(since, _)| since);
         let cause = say!("Node {replica} makes no progress in the metadata log", replica);
         let remedy = "Check the node's log and its metadata directory";
@@ -268,10 +259,7 @@ fn replica_stalled(context: &QuorumContext, out: &mut Recorder) {
 }
 
 /// Reported only if the node has fetched on this connection before. Otherwise, the node was restarted or disconnected.
-fn fetch_gap(context: &QuorumContext, out: &mut Recorder) {
-    let Some((replica, _, node, quorum)) = asking(context) else {
-        return;
-    };
+fn fetch_gap(context: &QuorumContext, replica: i32, node: &NodeState, quorum: &Quorum, out: &mut Recorder) {
     let is_known = context.common.session.replica == Some(replica);
     let (Some(reading), true) = (node.progress, is_known) else {
         return;
@@ -280,7 +268,11 @@ fn fetch_gap(context: &QuorumContext, out: &mut Recorder) {
         return;
     }
     let silent = context.state.silence_since(reading.last_at);
-    if silent >= LONG_FETCH_PAUSE && would_show_next_fetch(context.facts.client.into(), reading.last, context.state) {
+    if silent >= LONG_FETCH_PAUSE
+        && context
+            .state
+            .would_show_after(context.facts.client.into(), reading.last)
+    {
         let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
         let remedy = "Check its log and GC log for a pause at that time";
         out.report(FETCH_GAP.says(cause, remedy).citing(reading.last));
@@ -288,10 +280,7 @@ fn fetch_gap(context: &QuorumContext, out: &mut Recorder) {
 }
 
 /// Reported once, and not if the node is stopped soon after its removal.
-fn removed_voter_goes_on(context: &QuorumContext, out: &mut Recorder) {
-    let Some((replica, _, node, _)) = asking(context) else {
-        return;
-    };
+fn removed_voter_goes_on(context: &QuorumContext, replica: i32, node: &NodeState, out: &mut Recorder) {
     if let (Some((removed, _)), true) = (node.removed, node.is_running_after_removal(context.facts.now)) {
         let cause = say!(
             "Node {replica} was removed from the voters but is still running, as an observer",
@@ -325,15 +314,9 @@ fn majority_silent(context: &QuorumContext, out: &mut Recorder) {
         .citing(last.last)
         .of(quorum_of(context.common))
         .once_per(last.last);
-    if would_show_next_fetch(nodes, last.last, state) {
+    if state.would_show_after(nodes, last.last) {
         out.report(finding);
     }
-}
-
-/// Whether the capture would have any Fetch request of `senders` after the `last` one that it has.
-fn would_show_next_fetch(senders: Senders, last: PduId, state: &State) -> bool {
-    let since = state.capture.pdus.frame_ref(last);
-    since.is_none_or(|since| state.would_show(senders, since))
 }
 
 /// Reported once per snapshot.

@@ -28,11 +28,10 @@ pub(super) fn raft_at_broker(context: &Context, out: &mut Recorder) {
         return;
     };
     if offer.supports(PRODUCE_REQUEST.key) && raft_node_id(&context.state.names.bytes(client)).is_some() {
-        let name = client;
         let server = facts.server;
         let cause = say!(
             "{name} is connected to a broker ({server}), not a controller",
-            name,
+            name = client,
             server
         );
         let remedy = "Use the port of the controller listener in controller.quorum.voters or controller.quorum.bootstrap.servers";

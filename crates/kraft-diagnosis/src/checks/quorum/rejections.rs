@@ -7,15 +7,14 @@
 use std::collections::BTreeMap;
 
 use foldhash::{HashMap, HashSet};
-use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::error_codes;
 use kraft_protocol::schema::messages::{
     BEGIN_QUORUM_EPOCH_RESPONSE as BEGIN, END_QUORUM_EPOCH_RESPONSE as END, FETCH_RESPONSE as FETCH,
     FETCH_SNAPSHOT_RESPONSE as SNAPSHOT, PRODUCE_REQUEST, VOTE_RESPONSE as VOTE,
 };
-use kraft_protocol::util::{Endpoint, FindingId, PduId, is_loopback};
+use kraft_protocol::util::{Endpoint, FindingId, is_loopback};
 use kraft_state::facts::quorum::UNKNOWN_SERVER_ERROR;
-use kraft_state::facts::{Facts, PendingQuorumRequest};
+use kraft_state::facts::{LeaderAndEpoch, PendingQuorumRequest};
 use kraft_state::{HostSet, NodeId, State};
 
 use super::context::{has_had_leader, quorum_of, self_addressed_node};
@@ -63,18 +62,23 @@ pub(super) fn cause(context: &Context) -> Option<Finding> {
     if ![FETCH.id, SNAPSHOT.id, VOTE.id, BEGIN.id, END.id].contains(&context.facts.kind.id) {
         return None;
     }
-    let answer = answer(context.facts)?;
-    Some(match answer.code {
-        UNKNOWN_TOPIC_ID | UNKNOWN_TOPIC_OR_PARTITION => wrong_listener(context, answer),
-        INCONSISTENT_VOTER_SET => voter_set(context, answer),
-        INVALID_VOTER_KEY => voter_key(context, answer),
-        UNKNOWN_SERVER_ERROR if is_before_leader(context) => authorizer_not_ready(context, answer),
-        UNKNOWN_LEADER_EPOCH => unknown_epoch(context, answer),
-        SNAPSHOT_NOT_FOUND => snapshot_gone(context, answer),
-        BROKER_NOT_AVAILABLE => shutting_down(context, answer),
-        FENCED_LEADER_EPOCH => fenced_epoch(context, answer),
+    let (response, _) = context.facts.quorum_message?;
+    let request = context.facts.request_info.quorum_request().copied().unwrap_or_default();
+    let server = context.facts.server;
+    let parties = (server, request.node);
+    let mut finding = match response.error {
+        UNKNOWN_TOPIC_ID | UNKNOWN_TOPIC_OR_PARTITION => wrong_listener(context, request.node),
+        INCONSISTENT_VOTER_SET => voter_set(server, request.node).once_per(parties),
+        INVALID_VOTER_KEY => voter_key(context, request),
+        UNKNOWN_SERVER_ERROR if is_before_leader(context) => authorizer_not_ready(context).once_per(server),
+        UNKNOWN_LEADER_EPOCH => unknown_epoch(server).once_per(parties),
+        SNAPSHOT_NOT_FOUND => snapshot_gone(request.node).once_per(parties),
+        BROKER_NOT_AVAILABLE => shutting_down(server).once_per(server),
+        FENCED_LEADER_EPOCH => fenced_epoch(server, request.epoch.and(response.leader)),
         _ => return None,
-    })
+    };
+    finding.range = response.range;
+    Some(finding)
 }
 
 /// Ends and explains the rejections by what else the capture shows.
@@ -159,108 +163,57 @@ fn different_cluster_ids(state: &State, out: &mut Finalizer) {
     }
 }
 
-/// A response from the quorum.
-#[derive(Clone, Copy, Debug)]
-struct FetchOutcome {
-    code: i64,
-    range: ByteRange,
-    /// The leader and its epoch.
-    leader: Option<i64>,
-    epoch: Option<i64>,
-    /// The request, if it was captured.
-    question: PendingQuorumRequest,
-}
-
-/// Reads a response from the quorum. Returns `None` for a Fetch response about other topics.
-fn answer(facts: &Facts) -> Option<FetchOutcome> {
-    let (quorum_message, _) = facts.quorum_message?;
-    let question = facts.request_info.quorum_request().copied().unwrap_or_default();
-    Some(FetchOutcome {
-        code: quorum_message.error,
-        range: quorum_message.range,
-        leader: quorum_message.leader.and_then(|claim| claim.node).map(i64::from),
-        epoch: quorum_message.leader.map(|claim| claim.epoch.into()),
-        question,
-    })
-}
-
-/// Distinguishes causes by server and node.
-fn server_and_node(context: &Context, answer: &FetchOutcome) -> (Endpoint, Option<i32>) {
-    (context.facts.server, answer.question.node)
-}
-
-fn wrong_listener(context: &Context, answer: FetchOutcome) -> Finding {
-    let range = answer.range;
+fn wrong_listener(context: &Context, node: Option<i32>) -> Finding {
     let server = context.facts.server;
-    let proof = brokers_listener(context);
-    let key = (server_and_node(context, &answer), proof.is_some());
+    // Only the listener of a broker offers Produce.
+    let offer = context.session.api_versions.as_ref();
+    let proof = offer.filter(|offer| offer.supports(PRODUCE_REQUEST.key));
+    let cause = match node {
+        Some(node) if proof.is_some() => say!(
+            "Node {node} is connected to a broker ({server}), not a controller",
+            node,
+            server
+        ),
+        Some(node) => say!(
+            "Node {node} is {LIKELY}connected to a broker ({server}), not a controller",
+            LIKELY,
+            node,
+            server
+        )
+        .likely(),
+        None => say!(
+            "The client is {LIKELY}connected to a broker ({server}), not a controller",
+            LIKELY,
+            server
+        )
+        .likely(),
+    };
     let remedy =
         "Use the port of the controller listener in controller.quorum.voters or controller.quorum.bootstrap.servers";
-    match (answer.question.node, proof) {
-        (Some(node), Some(seen)) => {
-            let cause = say!(
-                "Node {node} is connected to a broker ({server}), not a controller",
-                node,
-                server
-            );
-            WRONG_LISTENER.at(range, cause, remedy).citing(seen).once_per(key)
-        }
-        (Some(node), None) => {
-            let cause = say!(
-                "Node {node} is {LIKELY}connected to a broker ({server}), not a controller",
-                LIKELY,
-                node,
-                server
-            )
-            .likely();
-            WRONG_LISTENER.at(range, cause, remedy).once_per(key)
-        }
-        (None, _) => {
-            let cause = say!(
-                "The client is {LIKELY}connected to a broker ({server}), not a controller",
-                LIKELY,
-                server
-            )
-            .likely();
-            WRONG_LISTENER.at(range, cause, remedy).once_per(key)
-        }
-    }
+    let evidence = node.and(proof).map(|offer| offer.response);
+    WRONG_LISTENER
+        .says(cause, remedy)
+        .citing(evidence)
+        .once_per((server, node, proof.is_some()))
 }
 
-/// The ApiVersions response that proves that the client is connected to a broker. Only brokers support Produce.
-fn brokers_listener(context: &Context) -> Option<PduId> {
-    let offer = context.session.api_versions.as_ref()?;
-    if offer.supports(PRODUCE_REQUEST.key) {
-        Some(offer.response)
-    } else {
-        None
-    }
-}
-
-fn voter_set(context: &Context, answer: FetchOutcome) -> Finding {
-    let key = server_and_node(context, &answer);
-    let range = answer.range;
-    let server = context.facts.server;
+fn voter_set(server: Endpoint, node: Option<i32>) -> Finding {
     let remedy = "controller.quorum.voters must be the same on all nodes";
-    let sender = answer
-        .question
-        .node
-        .map_or(say!("the sender"), |node| say!("node {node}", node));
+    let sender = node.map_or(say!("the sender"), |node| say!("node {node}", node));
     let cause = say!(
         "Controller {server} and {sender} disagree on who the voters are",
         server,
         sender
     );
-    QUORUM_VOTER_SET.at(range, cause, remedy).once_per(key)
+    QUORUM_VOTER_SET.says(cause, remedy)
 }
 
 const NO_DIRECTORY: [u8; 16] = [0; 16];
 
-fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
-    let key = server_and_node(context, &answer);
-    let range = answer.range;
+fn voter_key(context: &Context, request: PendingQuorumRequest) -> Finding {
     let server = context.facts.server;
-    if let (Some((voter, _)), Some(node)) = (answer.question.voter, self_addressed_node(context)) {
+    let key = (server, request.node);
+    if let (Some((voter, _)), Some(node)) = (request.voter, self_addressed_node(context)) {
         let cause = say!(
             "Node {node} {LIKELY}reaches itself at {server} instead of voter {voter}",
             LIKELY,
@@ -272,13 +225,13 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
             "Correct the address of controller {voter}: its advertised.listeners, or controller.quorum.voters",
             voter
         );
-        return QUORUM_VOTER_KEY.at(range, cause.likely(), remedy).once_per((key, node));
+        return QUORUM_VOTER_KEY.says(cause.likely(), remedy).once_per((key, node));
     }
     if let Some([one, other]) = context
         .state
         .endpoints
         .servers
-        .get(context.facts.server)
+        .get(server)
         .voters
         .filter(|[lowest, highest]| lowest != highest)
     {
@@ -293,20 +246,19 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
         } else {
             "Controllers cannot share a load balancer or a service: give each its own address in controller.quorum.voters"
         };
-        return QUORUM_VOTER_KEY.at(range, cause, remedy).once_per(key);
+        return QUORUM_VOTER_KEY.says(cause, remedy).once_per(key);
     }
-    other_voter(server, answer).once_per(key)
+    other_voter(server, request).once_per(key)
 }
 
 /// The finding for a server that is not the voter for which a request was meant.
-fn other_voter(server: Endpoint, answer: FetchOutcome) -> Finding {
-    let range = answer.range;
-    match answer.question.voter {
+fn other_voter(server: Endpoint, request: PendingQuorumRequest) -> Finding {
+    match request.voter {
         // Without a directory id, only the node id can be wrong.
         Some((voter, Some(NO_DIRECTORY) | None)) => {
             let cause = say!("Controller {server} is not voter {voter}", server, voter);
             let remedy = "Compare node.id and controller.quorum.voters on all controllers";
-            QUORUM_VOTER_KEY.at(range, cause, remedy)
+            QUORUM_VOTER_KEY.says(cause, remedy)
         }
         Some((voter, Some(directory))) => {
             let directory = Argument::Uuid(directory);
@@ -320,11 +272,11 @@ fn other_voter(server: Endpoint, answer: FetchOutcome) -> Finding {
             let remedy = "Check that this is the voter's address, and that it runs with its original volume. If that \
                 volume is lost, run kafka-metadata-quorum.sh remove-controller with this directory id, then \
                 add-controller. In between, a majority of the remaining voters must keep running";
-            QUORUM_VOTER_KEY.at(range, cause, remedy)
+            QUORUM_VOTER_KEY.says(cause, remedy)
         }
         _ => {
             let cause = "The request was meant for another voter";
-            QUORUM_VOTER_KEY.at(range, cause, "Run kafka-metadata-quorum.sh describe --replication")
+            QUORUM_VOTER_KEY.says(cause, "Run kafka-metadata-quorum.sh describe --replication")
         }
     }
 }
@@ -340,7 +292,7 @@ fn is_before_leader(context: &Context) -> bool {
 
 /// The authorizer reads its rules in the metadata log, which it cannot read before there is a leader. Until then, it only knows the
 /// super users (Kafka's `AuthorizerNotReadyException`).
-fn authorizer_not_ready(context: &Context, answer: FetchOutcome) -> Finding {
+fn authorizer_not_ready(context: &Context) -> Finding {
     let cause = say!(
         "The controllers {LIKELY}cannot authorize requests before there is a leader",
         LIKELY
@@ -350,53 +302,34 @@ fn authorizer_not_ready(context: &Context, answer: FetchOutcome) -> Finding {
         "If their logs show AuthorizerNotReadyException, {how}",
         how = super_user(context)
     );
-    AUTHORIZER_NOT_READY
-        .at(answer.range, cause, remedy)
-        .of(quorum_of(context))
-        .once_per(context.facts.server)
+    AUTHORIZER_NOT_READY.says(cause, remedy).of(quorum_of(context))
 }
 
-fn unknown_epoch(context: &Context, answer: FetchOutcome) -> Finding {
-    let cause = say!(
-        "{server} is still in an older epoch than the requesting node",
-        server = context.facts.server
-    );
-    QUORUM_UNKNOWN_EPOCH
-        .at(answer.range, cause, "This is normal if it is brief")
-        .once_per(server_and_node(context, &answer))
+fn unknown_epoch(server: Endpoint) -> Finding {
+    let cause = say!("{server} is still in an older epoch than the requesting node", server);
+    QUORUM_UNKNOWN_EPOCH.says(cause, "This is normal if it is brief")
 }
 
-fn snapshot_gone(context: &Context, answer: FetchOutcome) -> Finding {
-    let whose = answer.question.node.map(|node| say!(" that node {node} fetches", node));
+fn snapshot_gone(node: Option<i32>) -> Finding {
+    let whose = node.map(|node| say!(" that node {node} fetches", node));
     let cause = say!("The snapshot{whose} no longer exists", whose);
     let remedy = "The node will fetch a newer one";
-    SNAPSHOT_GONE
-        .at(answer.range, cause, remedy)
-        .once_per(server_and_node(context, &answer))
+    SNAPSHOT_GONE.says(cause, remedy)
 }
 
-fn shutting_down(context: &Context, answer: FetchOutcome) -> Finding {
-    let cause = say!(
-        "Controller {server} is {LIKELY}shutting down",
-        LIKELY,
-        server = context.facts.server
-    )
-    .likely();
+fn shutting_down(server: Endpoint) -> Finding {
+    let cause = say!("Controller {server} is {LIKELY}shutting down", LIKELY, server).likely();
     let remedy = "The node will look for the new leader";
-    QUORUM_SHUTTING_DOWN
-        .at(answer.range, cause, remedy)
-        .once_per(context.facts.server)
+    QUORUM_SHUTTING_DOWN.says(cause, remedy)
 }
 
-fn fenced_epoch(context: &Context, answer: FetchOutcome) -> Finding {
-    let then = match (answer.question.epoch.and(answer.epoch), answer.leader) {
-        (Some(_), Some(leader)) => say!(": node {leader} is the new leader", leader),
-        (Some(_), None) => say!(", and the next one has no leader yet"),
-        (None, _) => say!(""),
+fn fenced_epoch(server: Endpoint, current: Option<LeaderAndEpoch>) -> Finding {
+    let leader = current.map(|claim| claim.node.map(i64::from));
+    let then = match leader {
+        Some(Some(leader)) => say!(": node {leader} is the new leader", leader),
+        Some(None) => say!(", and the next one has no leader yet"),
+        None => say!(""),
     };
     let cause = say!("The request has a stale epoch{then}", then);
-    QUORUM_FENCED_EPOCH.at(answer.range, cause, "").once_per((
-        context.facts.server,
-        answer.question.epoch.and(answer.epoch).map(|_| answer.leader),
-    ))
+    QUORUM_FENCED_EPOCH.says(cause, "").once_per((server, leader))
 }

@@ -2,11 +2,11 @@
 //!
 //! The reasons come from Kafka's `AddVoterHandler`, `RemoveVoterHandler` and `UpdateVoterHandler`.
 
+use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::error_codes;
 use kraft_protocol::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE as ADDED, REMOVE_RAFT_VOTER_RESPONSE as REMOVED, UPDATE_RAFT_VOTER_RESPONSE as UPDATED,
 };
-use kraft_protocol::util::Endpoint;
 use kraft_state::facts::PendingQuorumRequest;
 use kraft_state::thresholds::STALE;
 use kraft_state::{Senders, State};
@@ -33,11 +33,15 @@ pub(super) fn cause(context: &Context) -> Option<Finding> {
     if ![ADDED.id, REMOVED.id, UPDATED.id].contains(&context.facts.kind.id) {
         return None;
     }
-    match context.facts.error_code()? {
-        DUPLICATE_VOTER => Some(duplicate_voter(context)),
-        VOTER_NOT_FOUND => Some(voter_not_found(context)),
-        _ => None,
-    }
+    let (code, place) = context.facts.error?;
+    let asked = context.facts.request_info.quorum_request().copied().unwrap_or_default();
+    let voter = asked.voter.map(|(voter, _)| voter);
+    let finding = match code {
+        DUPLICATE_VOTER => duplicate_voter(voter, place),
+        VOTER_NOT_FOUND => voter_not_found(asked, place),
+        _ => return None,
+    };
+    Some(finding.once_per((context.facts.server, context.facts.kind.key, voter.or(asked.node))))
 }
 
 /// Whether an episode is about a node that tries to update its entry in the voter set, and has none.
@@ -71,51 +75,23 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     });
 }
 
-fn asked(context: &Context) -> PendingQuorumRequest {
-    context.facts.request_info.quorum_request().copied().unwrap_or_default()
-}
-
-/// The voter that is changed.
-fn voter(context: &Context) -> Option<i32> {
-    asked(context).voter.map(|(voter, _)| voter)
-}
-
-/// Distinguishes causes by server, message and node.
-fn key(context: &Context) -> (Endpoint, i16, Option<i32>) {
-    (
-        context.facts.server,
-        context.facts.kind.key,
-        voter(context).or(asked(context).node),
-    )
-}
-
-fn duplicate_voter(context: &Context) -> Finding {
-    let who = voter(context).map_or(say!("The voter"), |voter| say!("Voter {voter}", voter));
+fn duplicate_voter(voter: Option<i32>, place: ByteRange) -> Finding {
+    let who = voter.map_or(say!("The voter"), |voter| say!("Voter {voter}", voter));
     let cause = say!("{who} is already in the voter set", who);
     let remedy = "Compare its directory id with kafka-metadata-quorum.sh describe --replication. If they differ \
         because its volume is lost, first run remove-controller with the old id. A majority of the remaining voters \
         must keep running";
-    VOTER_EXISTS
-        .at(context.facts.error_range(), cause, remedy)
-        .once_per(key(context))
+    VOTER_EXISTS.at(place, cause, remedy)
 }
 
-fn voter_not_found(context: &Context) -> Finding {
-    let place = context.facts.error_range();
-    let remedy = "Run kafka-metadata-quorum.sh describe --replication";
-    match asked(context).voter {
-        Some((voter, Some(directory))) => {
-            let directory = Argument::Uuid(directory);
-            let cause = say!(
-                "Voter {voter} with directory id {directory} is not in the voter set",
-                voter,
-                directory
-            );
-            VOTER_UNKNOWN.at(place, cause, remedy).once_per(key(context))
-        }
-        _ => {
-            let cause = "The voter is not in the voter set";
-            VOTER_UNKNOWN.at(place, cause, remedy).once_per(key(context))
-        }
-    }
+fn voter_not_found(asked: PendingQuorumRequest, place: ByteRange) -> Finding {
+    let cause = match asked.voter {
+        Some((voter, Some(directory))) => say!(
+            "Voter {voter} with directory id {directory} is not in the voter set",
+            voter,
+            directory = Argument::Uuid(directory)
+        ),
+        _ => "The voter is not in the voter set".into(),
+    };
+    VOTER_UNKNOWN.at(place, cause, "Run kafka-metadata-quorum.sh describe --replication")
 }

@@ -57,26 +57,20 @@ fn controller_unregistered(context: &QuorumContext, out: &mut Recorder) {
         return;
     };
     if tries + 1 == MANY_REGISTRATION_ATTEMPTS {
-        match error.map(Argument::Error) {
-            Some(error) => {
-                let cause = say!("Controller {controller} cannot register", controller);
-                let remedy = say!("The last response was {error}", error);
-                out.report_for(
-                    context.common.api(),
-                    CONTROLLER_UNREGISTERED.says(cause, remedy).citing(first),
-                );
-            }
-            None => {
-                let cause = say!(
+        let (cause, remedy) = match error.map(Argument::Error) {
+            Some(error) => (
+                say!("Controller {controller} cannot register", controller),
+                say!("The last response was {error}", error),
+            ),
+            None => (
+                say!(
                     "Controller {controller} cannot register, because it gets no response",
                     controller
-                );
-                let remedy = "Check the quorum (kafka-metadata-quorum.sh describe --status)";
-                out.report_for(
-                    context.common.api(),
-                    CONTROLLER_UNREGISTERED.says(cause, remedy).citing(first),
-                );
-            }
-        }
+                ),
+                "Check the quorum (kafka-metadata-quorum.sh describe --status)".into(),
+            ),
+        };
+        let finding = CONTROLLER_UNREGISTERED.says(cause, remedy).citing(first);
+        out.report_for(context.common.api(), finding);
     }
 }
