@@ -96,7 +96,7 @@ impl Engine {
     pub fn recovery_frames(&self) -> impl Iterator<Item = u32> {
         self.past
             .iter()
-            .filter_map(|episode| Some(episode.past.as_ref()?.recovered_at?.at.frame))
+            .filter_map(|episode| Some(episode.recovered_at()?.at.frame))
     }
 
     /// The last evidence of the past episodes of one detail of a component with this symptom.

@@ -124,15 +124,12 @@ impl ExpertLog {
     /// The items in a PDU. The newest PDU usually has none, and then nothing is searched.
     #[inline]
     pub fn items_of(&self, pdu: PduId) -> &[ExpertItem] {
-        let is_before = |item: &ExpertItem| matches!(item.place(), PduOrFrame::Pdu(of) if of < pdu);
+        let is_before = |item: &ExpertItem| item.pdu_or_frame < pdu.0;
         if self.in_pdus.last().is_none_or(is_before) {
             return &[];
         }
         let rest = &self.in_pdus[self.places[0].partition_point(&self.in_pdus, is_before)..];
-        &rest[..rest
-            .iter()
-            .take_while(|item| item.place() == PduOrFrame::Pdu(pdu))
-            .count()]
+        &rest[..rest.iter().take_while(|item| item.pdu_or_frame == pdu.0).count()]
     }
 
     /// The items about all connections.
@@ -143,14 +140,9 @@ impl ExpertLog {
     /// The items about the connection in a frame.
     #[inline]
     pub fn items_in(&self, frame: u32) -> &[ExpertItem] {
-        let start = self
-            .in_frames
-            .partition_point(|item| matches!(item.place(), PduOrFrame::Frame(of) if of < frame));
+        let start = self.in_frames.partition_point(|item| item.pdu_or_frame < frame);
         let rest = &self.in_frames[start..];
-        &rest[..rest
-            .iter()
-            .take_while(|item| item.place() == PduOrFrame::Frame(frame))
-            .count()]
+        &rest[..rest.iter().take_while(|item| item.pdu_or_frame == frame).count()]
     }
 
     /// Each place at which a finding has occurred, with that finding. Repetitions on frames without a PDU are missing.

@@ -17,7 +17,7 @@ use kraft_state::{ClusterKey, Occurrences, State};
 use super::component::{Component, ComponentKind, Status};
 use super::engine::Engine;
 use super::episode::{Detail, Episode, MAX_CAUSES, Persistence};
-use super::finding::{Citation, EventLabel, Finding, FindingOrigin, Location, LoggedFinding, hash_of};
+use super::finding::{Citation, EventLabel, Finding, Location, LoggedFinding, hash_of};
 use super::frames::FrameSet;
 use super::log::ExpertLog;
 use super::period::{EntryState, Period};
@@ -609,16 +609,10 @@ impl<'a> JudgedCapture<'a> {
             is_from_client: None,
             connection: None,
         };
-        let origin = FindingOrigin {
-            location: episode.failure.last,
-            event: if episode.failure.last.pdu.is_none() {
-                Some(label)
-            } else {
-                None
-            },
-            component,
-            attributes: episode.failure.attributes.with(component),
-        };
+        let mut origin = episode.failure.origin(component);
+        if origin.location.pdu.is_none() {
+            origin.event = Some(label);
+        }
         let mut described = LoggedFinding::new(self.engine.log.new_id(), finding, origin, self.state);
         described.occurrences = episode.failure.seen();
         described.frames.clone_from(&episode.frames);

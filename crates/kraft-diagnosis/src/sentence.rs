@@ -4,12 +4,12 @@
 //! machines that matter; then comes what to do. Findings are deduplicated by the hash of their text, which leaves out
 //! values that vary between occurrences of the same cause, such as measurements.
 
+use crate::hash_of;
 use std::fmt::Write;
-use std::hash::{BuildHasher, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 use std::mem::discriminant;
 use std::rc::Rc;
 
-use foldhash::quality::FixedState;
 use kraft_protocol::bytes::Fault;
 use kraft_protocol::schema::values::{self, ValueNames};
 use kraft_protocol::schema::{self};
@@ -347,7 +347,7 @@ impl Sentence {
     /// A hash of the words and values, without the client, the partition and the measured numbers. Sentences with the
     /// same wording can be printed as one. Problems of different components can have the same wording.
     pub fn wording(&self) -> u64 {
-        FixedState::default().hash_one(self)
+        hash_of(self)
     }
 
     /// The values with their names, including those of the parts.

@@ -84,7 +84,7 @@ fn has_stayed_down(episode: &Episode, state: &State) -> bool {
     let Some(address) = episode.server() else { return false };
     let server = state.endpoints.servers.get(address);
     let failures = episode.failure.seen();
-    let down_for = state.capture.clock.observed_time(failures.first.time, state.now);
+    let down_for = state.silence_since(failures.first.time);
     if !server.is_broker
         || server.accepted_frame > failures.last.frame
         || failures.duration() < MIN_SUSTAINED_TIME

@@ -201,7 +201,7 @@ fn is_late_vote(response: &Facts) -> bool {
     let Some((message, _)) = response.quorum_message else {
         return false;
     };
-    let names_leader = message.leader.is_some_and(|claim| claim.node.is_some());
+    let names_leader = message.leader_id().is_some();
     response.kind.id == VOTE_RESPONSE.id && message.error == const { code("INVALID_REQUEST") } && names_leader
 }
 

@@ -10,7 +10,7 @@ use super::reader::{damage, offset_in};
 use crate::checks::context::Context;
 use crate::checks::words::counted;
 use crate::{
-    Argument, Circumstance, Component, Extent, Failure, FailureSink, Finalizer, Finding, LIKELY, Persistence, Recorder,
+    Circumstance, Component, Extent, Failure, FailureSink, Finalizer, Finding, LIKELY, Persistence, Recorder, measured,
     rules, say,
 };
 
@@ -148,7 +148,7 @@ fn starts_at_end(context: &Context, partitions: &[FetchedPartition], out: &mut R
         let Some(resuming) = resuming else { continue };
         if let Some(skipped) = resuming.skipped_by(fetched) {
             let group = resuming.group;
-            let records = Argument::Measure(skipped.try_into().unwrap_or(i64::MAX));
+            let records = measured(skipped);
             let cause = say!(
                 "Group {group} has no offset for {target}, so it starts at the end and skips {records} older records",
                 group,

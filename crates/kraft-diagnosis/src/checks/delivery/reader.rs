@@ -135,13 +135,7 @@ fn refetched((reader, target): ReaderKey, rewind: Rewind, response: PduRef) -> F
 
 /// With `read_committed`, the client library discards the records of aborted transactions (KIP-98).
 fn on_aborted(context: &Context, (reader, target): ReaderKey, records: u64, out: &mut Recorder) {
-    if context
-        .state
-        .connection(context.facts.connection)
-        .fetch
-        .config
-        .is_read_committed
-    {
+    if context.connection().fetch.config.is_read_committed {
         return;
     }
     let text = say!(

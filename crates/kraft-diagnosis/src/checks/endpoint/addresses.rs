@@ -293,7 +293,7 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
     let facts = context.facts;
     let client = context.known_client()?;
     // Without TCP headers, the capture would not show an attempt to connect.
-    let lacks_tcp = context.state.connection(facts.connection).transport.gaps.lacks_tcp;
+    let lacks_tcp = context.connection().transport.gaps.lacks_tcp;
     if lacks_tcp || !facts.errors.is_empty() || context.state.activity_of(client).next().is_some() {
         return None;
     }

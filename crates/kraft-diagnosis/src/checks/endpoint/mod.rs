@@ -61,7 +61,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
         unanswered::on_response(context, out);
     }
     path::on_response(endpoint, exchange.length.max(facts.length), out);
-    if context.state.connection(facts.connection).usage.first_regular_response == Some(facts.id) {
+    if context.connection().usage.first_regular_response == Some(facts.id) {
         setup::on_served(endpoint, Some(facts.client), out);
     }
     if [METADATA_RESPONSE.id, FIND_COORDINATOR_RESPONSE.id].contains(&facts.kind.id) {

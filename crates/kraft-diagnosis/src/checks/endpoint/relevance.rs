@@ -184,7 +184,7 @@ fn is_conclusive(episode: &Episode, state: &State) -> bool {
     let is_kafka = is_kafka(client_host, server, state);
     let known = state.endpoints.servers.get(server);
     // Within `MIN_SUSTAINED_TIME` of the last attempt, the server may still be starting, and the client may still retry.
-    let has_stayed_away = state.capture.clock.observed_time(failure.last.at.time, state.now) >= MIN_SUSTAINED_TIME;
+    let has_stayed_away = state.silence_since(failure.last.at.time) >= MIN_SUSTAINED_TIME;
     if *failure.symptom == CANNOT_CONNECT {
         return is_kafka && !known.is_up && has_stayed_away;
     }

@@ -208,7 +208,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         let (Some(hello), Some(last_frame)) = (session.pending_request, state.last_frame_of(connection)) else {
             continue;
         };
-        if state.capture.clock.observed_time(hello.started_at, state.now) < HANG {
+        if state.silence_since(hello.started_at) < HANG {
             continue;
         }
         let client_host = connection.endpoints[session.client as usize].host;

@@ -18,7 +18,7 @@ use crate::checks::wait::{Wait, is_timed};
 use crate::checks::words::{NO_RESPONSE_OUTCOME, SEE_BREAKDOWN, sender, the_client};
 use crate::{
     Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder,
-    Rule, any_of, api_name, rules, say,
+    Rule, any_of, api_name, rules, say, seconds,
 };
 
 rules! {
@@ -322,7 +322,7 @@ fn why_abandoned(context: &EventContext, streak: Occurrences) -> Option<Finding>
     let who = the_client(context.client);
     let server = context.server;
     let api = api_name(key);
-    let seconds = Argument::Measure(waited.as_secs_f64().round() as i64);
+    let seconds = seconds(waited);
     let wait = connection.fetch.max_wait_of(key);
     if waited >= wait + LATE_RESPONSE && !call.waits_for_group() {
         let cause = say!(

@@ -2,7 +2,7 @@
 
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::messages::JOIN_GROUP_REQUEST;
-use kraft_protocol::util::{Direction, FindingId, Name, NameKind, TimeDelta};
+use kraft_protocol::util::{FindingId, Name, NameKind, TimeDelta};
 use kraft_state::facts::group::UNKNOWN_MEMBER_ERRORS;
 use kraft_state::facts::{
     ClientKey, GroupRequest, GroupResponse, MemberAction, MemberId, MemberTimeouts, PendingGroupRequest, RequestInfo,
@@ -100,11 +100,7 @@ pub(super) fn on_request(context: &Context, request: &GroupRequest, out: &mut Re
 fn continues_rejoin_loop(context: &Context, member: &GroupMember) -> bool {
     let is_in_loop = membership(member.client, context.state).is_some_and(|membership| membership.is_in_rejoin_loop());
     // A process that has replaced the looping one is the same client, but has its own connection.
-    let earlier_leaves = &context
-        .state
-        .connection(context.facts.connection)
-        .usage
-        .unexplained_leaves;
+    let earlier_leaves = &context.connection().usage.unexplained_leaves;
     is_in_loop && !earlier_leaves.is_empty() && member.has_outlasted_poll_interval(context.facts.now)
 }
 
@@ -164,7 +160,7 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
 /// Whether the client has just learned that a broker has left or returned. That changes the racks of the replicas, so the
 /// leader of a group starts a rebalance (KIP-881).
 fn has_seen_brokers_change(context: &Context) -> bool {
-    let client = context.state.clients.get(context.facts.client);
+    let client = context.known_client();
     let changed_at = client.and_then(|client| client.brokers_changed_at);
     changed_at.is_some_and(|changed_at| context.facts.now - changed_at <= STALE)
 }
@@ -283,7 +279,7 @@ fn why_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut R
         return None;
     }
     // A member that hangs does not close its connection.
-    if connection.closed_by() != Some(Direction::Request) {
+    if !connection.is_closed_by_client() {
         let cause = session_expired(context, group, client, member.timeouts, ByteRange::WHOLE_PDU);
         return timed_out(context, group, client, cause, out);
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::{HashMap, HashSet};
-use kraft_protocol::util::{Direction, Name, PduRef, TimeDelta, Timestamp};
+use kraft_protocol::util::{Name, PduRef, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::{EPISODE_GAP, MAX_NORMAL_WAIT, STALE, WINDOW};
 use kraft_state::{Assignment, ConsumerGroup, GroupMember, ProducedPartition, State};
@@ -251,7 +251,7 @@ impl<'a> Abandoned<'a> {
     /// this requires Produce requests from another host in the capture.
     fn find(name: Name, group: &'a ConsumerGroup, written: &WrittenPartitions, state: &State) -> Option<Self> {
         let member = group.last_active_member()?;
-        let has_exited = state.connection(member.connection).closed_by() == Some(Direction::Request);
+        let has_exited = state.connection(member.connection).is_closed_by_client();
         if !has_exited || state.has_lost_coordinator(member) || group.live_members(state.now).next().is_some() {
             return None;
         }

@@ -282,10 +282,8 @@ fn hot(state: &State) -> HashMap<TopicPartition, (i64, usize)> {
             .iter()
             .map(|((_, target), it)| (target, it.last.offset.saturating_sub(it.first_offset))),
     ) {
-        added
-            .entry(target)
-            .and_modify(|known| *known = records.max(*known))
-            .or_insert(records.max(0));
+        let known = added.entry(target).or_default();
+        *known = records.max(*known);
     }
     let mut topics: HashMap<Name, (i64, usize)> = HashMap::default();
     for (target, records) in &added {

@@ -47,12 +47,8 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 }
 
 fn behind_fetch(it: AssessedBreakdown, queued: TimedResponses) -> Finding {
-    let TimedResponses {
-        responses: seen,
-        total: queue,
-    } = queued;
     let client = it.key.client;
-    let queue = Argument::Time(queue / seen.count.into());
+    let queue = Argument::Time(queued.total / queued.responses.count.into());
     let cause = say!(
         "Other requests from {client} wait for {queue} behind its Fetch requests, because they share a connection",
         client,

@@ -8,7 +8,7 @@ use kraft_state::{ConnectionRole, EncryptedBreakdown, PacketLoss, Phase, State};
 
 use super::breakdowns::{AssessedBreakdown, Bottleneck, during_loss, of_clients};
 use crate::checks::words::the_client;
-use crate::{Argument, Citation, Component, FailureSink, Finalizer, Finding, LIKELY, Sentence, rules, say};
+use crate::{Argument, Citation, Component, FailureSink, Finalizer, Finding, LIKELY, Sentence, measured, rules, say};
 
 rules! {
     /// Fires when TCP retransmissions between a client and a server are a significant share of the segments, and
@@ -100,7 +100,7 @@ fn retransmissions(frames: &StallFrames) -> Option<Citation> {
 }
 
 fn describe_loss(client: ClientKey, server: Endpoint, loss: &PacketLoss) -> Sentence {
-    let repeats = Argument::Measure(loss.traffic.retransmits.into());
+    let repeats = measured(loss.traffic.retransmits);
     // One segment can be retransmitted many times, so the total includes the retransmissions.
     let segments = Argument::Measure(i64::from(loss.traffic.segments) + i64::from(loss.traffic.retransmits));
     let share = Argument::Measure(loss.percent());

@@ -172,7 +172,7 @@ fn metadata_storm(patterns: &ClientPatterns) -> Option<TimedResponses> {
 
 fn each_record(client: ClientKey, it: &ProducePattern) -> Finding {
     let each = it.synchronous.mean();
-    let records = rate(1, it.synchronous.mean());
+    let records = rate(1, each);
     let why = match it.round_trip.filter(|time| *time * 2 >= each) {
         Some(time) => say!("at a round trip of {round_trip}", round_trip = Argument::Time(time)),
         None => say!("because each takes {each}", each = Argument::Time(each)),
@@ -261,12 +261,9 @@ fn each_commit(client: ClientKey, it: &CommitPattern) -> Finding {
 }
 
 fn lookups(client: ClientKey, storm: TimedResponses) -> Finding {
-    let TimedResponses {
-        responses: seen,
-        total: busy,
-    } = storm;
+    let seen = storm.responses;
     let requests = rate(seen.count.into(), seen.duration());
-    let each = Argument::Time(busy / seen.count.into());
+    let each = Argument::Time(storm.total / seen.count.into());
     let cause = say!(
         "{who} requests metadata {requests} times per second, at {each} per request",
         who = the_client(client),

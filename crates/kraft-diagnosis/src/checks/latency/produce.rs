@@ -121,7 +121,7 @@ fn slow(state: &State) -> impl Iterator<Item = Slow<'_>> {
     timed(state).filter_map(move |(it, service)| {
         let load = it.account.load;
         let serving = it.account.phases.sum(&Phase::SERVING);
-        let queue = it.account.load.mean(it.account.load.queue)?;
+        let queue = load.mean(load.queue)?;
         // The first write to a partition may wait for its leader.
         let usual = (load.service - load.longest) / i64::from(load.timed - 1);
         let is_full =

@@ -11,7 +11,7 @@ use kraft_state::{Connection, LastViolation};
 use crate::PeerReaction::Disconnects;
 use crate::checks::context::EventContext;
 use crate::checks::words::{a_client, the_client};
-use crate::{Argument, Component, Finding, Recorder, Sentence, rules, say};
+use crate::{Argument, Component, Finding, Recorder, Sentence, measured, rules, say};
 
 rules! {
     /// Fires when a server closes a connection after a request with an impossible or excessive size prefix. Also fires
@@ -112,7 +112,7 @@ fn wrong_size(context: &EventContext) -> Option<Finding> {
 }
 
 fn describe_implausible_size(direction: Direction, size: i32) -> (Sentence, &'static str) {
-    let bytes = Argument::Measure(size.into());
+    let bytes = measured(size);
     if size < 0 {
         let remedy = "The size prefix must be a big-endian int32. If it is, the previous message had the wrong size";
         return (say!("{bytes} bytes, which is not a possible size", bytes), remedy);

@@ -9,7 +9,7 @@ use kraft_protocol::util::Direction;
 use super::context::CheckedPdu;
 use crate::PeerReaction::Disconnects;
 use crate::checks::words::{a_client, the_client};
-use crate::{Argument, Finding, rules, say};
+use crate::{Finding, measured, rules, say};
 
 rules! {
     /// Fires when a request's header or body cannot be decoded for its API and version, on a connection that is
@@ -83,7 +83,7 @@ pub fn malformed(pdu: &CheckedPdu, first: LocatedFault) -> Finding {
     };
     let message = pdu.api_words();
     let fault = first.fault;
-    let byte = Argument::Measure(first.range.at.into());
+    let byte = measured(first.range.at);
 
     let (rule, cause, reaction) = match pdu.direction {
         Direction::Request => (

@@ -10,7 +10,7 @@ use smallvec::SmallVec;
 
 use super::context::CheckedPdu;
 use crate::PeerReaction::Stalls;
-use crate::{Argument, Episode, Finalizer, Finding, rules, say};
+use crate::{Argument, Episode, Finalizer, Finding, measured, rules, say};
 
 rules! {
     /// Fires when a Metadata response has a partition index that is out of range for the topic's number of partitions,
@@ -52,7 +52,7 @@ fn misnumbered(response: &CheckedPdu, topic: Topic, partition: Partition, count:
         sent = response.sent(),
         topic = TopicPartition::topic(response.state.names.intern(NameKind::Topic, topic.name()?)),
         index = Argument::Measure(index.int()?),
-        count = Argument::Measure(count.into())
+        count = measured(count)
     );
     let remedy =
         "Clients derive the indexes from the number of partitions, so the records for a missing index time out";

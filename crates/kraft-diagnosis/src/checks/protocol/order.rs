@@ -7,7 +7,7 @@ use kraft_protocol::util::PduId;
 use super::context::CheckedPdu;
 use crate::PeerReaction::Disconnects;
 use crate::checks::words::a_client;
-use crate::{Argument, Finding, rules, say};
+use crate::{Finding, measured, rules, say};
 
 rules! {
     /// Fires when a response overtakes that of an earlier request, or its correlation id matches no request in flight,
@@ -33,7 +33,7 @@ pub fn check(response: &CheckedPdu, correlation_id: i32, request: Option<PduId>)
 
     let server = response.server;
     let client = a_client(response.client);
-    let id = Argument::Measure(correlation_id.into());
+    let id = measured(correlation_id);
     let cause = if request.is_some() {
         say!(
             "{server} responded out of order to the {message} request from {client} with correlation id {id}: an earlier request has no response yet",

@@ -195,10 +195,10 @@ pub(super) fn no_common_assignor(context: &Context, error: &ResponseError) -> Op
         return None;
     }
     let asked = context.facts.request_info.group_request()?;
-    let assignors = asked.assignors?;
+    let own = asked.assignors?;
     let who = consumer(context.facts.client);
     let group = asked.group;
-    let own = assignors;
+
     let cause = say!(
         "{who} cannot join group {group}: the other members have a different protocol type, or do not support its \
          assignors ({own})",

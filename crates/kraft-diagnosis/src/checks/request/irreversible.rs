@@ -101,11 +101,7 @@ fn producer_fenced(context: &Context, error: &ResponseError) -> Option<Finding> 
     let producer = context.state.clients.producers.get(&id)?;
     let own = "Give each application instance its own transactional.id";
     // An application that initializes a new producer after a failure does so before that producer connects.
-    let opened = context
-        .state
-        .connection(context.facts.connection)
-        .usage
-        .first_regular_response;
+    let opened = context.connection().usage.first_regular_response;
     let is_newer = producer.is_repeated && Some(producer.response) > opened;
     let other = match producer.client {
         other if other == client && is_newer => Some(Argument::Term("another instance")),

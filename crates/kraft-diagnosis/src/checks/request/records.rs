@@ -8,7 +8,7 @@ use kraft_state::thresholds::MAX_TIMESTAMP_LEAD;
 
 use crate::checks::context::Context;
 use crate::checks::words::{said, topic};
-use crate::{Argument, Finding, Sentence, rules, say};
+use crate::{Argument, Finding, Sentence, measured, rules, say};
 
 rules! {
     /// Fires when a Produce response has MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE, INVALID_RECORD, CORRUPT_MESSAGE,
@@ -95,10 +95,7 @@ fn cause_and_remedy(context: &Context, rejection: &ResponseError) -> (Sentence, 
             let request = context.facts.request_info.produce();
             let batch = request.and_then(|request| request.largest_batch.filter(|it| it.records == request.records));
             let size = batch.map_or(say!("A batch"), |batch| {
-                say!(
-                    "A batch of {bytes} bytes",
-                    bytes = Argument::Measure(batch.bytes.into())
-                )
+                say!("A batch of {bytes} bytes", bytes = measured(batch.bytes))
             });
             (
                 say!("{size} from {client} is too large for {topic}", size, client, topic),
