@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use hashlink::LinkedHashMap;
 use kraft_protocol::schema::error_codes::ERROR_CODES;
-use kraft_protocol::util::{Name, NameTable, RedactableText};
+use kraft_protocol::util::RedactableText;
 use serde::ser::{Serialize, Serializer};
 
 /// The kind of values in a column, which determines how its cells are formatted.
@@ -87,13 +87,6 @@ pub enum Cell {
 }
 
 impl Cell {
-    /// A name from the wire, which is masked on request.
-    pub(crate) fn of_name(name: Name, names: &NameTable) -> Cell {
-        let mut text = RedactableText::default();
-        names.write(name, &mut text);
-        text.compact().into()
-    }
-
     /// An object with a value for each key.
     pub(crate) fn object<const N: usize>(keys: &Keys, values: [Cell; N]) -> Cell {
         debug_assert_eq!(keys.len(), N);

@@ -310,7 +310,7 @@ impl<'a> EntryBuilder<'a> {
             symptom: RuleName::of_entry(main.episode.failure.symptom.info.name),
             component: ComponentName {
                 kind: main.component.kind(),
-                name: build_text(|out| main.component.name().write(names, out)),
+                name: text_of(main.component.name(), self.state),
             },
             severity: match main.status {
                 Status::Problem => explanation.finding.rule.info.severity.max(Severity::Warn),
@@ -501,6 +501,11 @@ pub(crate) fn build_text(write: impl FnOnce(&mut RedactableText)) -> RedactableT
     let mut text = RedactableText::default();
     write(&mut text);
     text.compact()
+}
+
+/// The text of a sentence, or of a single value such as a name or an address.
+pub(crate) fn text_of(value: impl Into<Argument>, state: &State) -> RedactableText {
+    build_text(|out| value.into().write(&state.names, out))
 }
 
 /// Returns `Broker 3: ` or `Node 3: `, spelled as in the second argument. Returns `None` if the finding affects no

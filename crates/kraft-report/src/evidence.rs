@@ -12,7 +12,7 @@ use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, Or
 use kraft_state::facts::ClientKey;
 use kraft_state::{Change, OriginalsOnly, Requester, State};
 
-use super::entry::{Entry, EvidenceItem, build_text, write_who};
+use super::entry::{Entry, EvidenceItem, build_text, text_of, write_who};
 use super::selection::TappedPdu;
 use super::{changes, filter};
 
@@ -111,7 +111,7 @@ impl EvidenceLog {
         let mut counterparts: Vec<&MessageDigest> = Vec::new();
         let mut listed = HashSet::default();
         for citation in self.citations_for(problem, state) {
-            let reason = build_text(|out| citation.reason.write(&state.names, out));
+            let reason = text_of(citation.reason, state);
             for &place in citation.places.iter().take(MAX_LISTED_PLACES) {
                 if !listed.insert(place.at.frame) {
                     continue;
@@ -256,7 +256,7 @@ impl EvidenceLog {
             time: place.at.time,
             frame: place.at.frame,
             client,
-            server: build_text(|out| state.names.write_endpoint(server, out)),
+            server: text_of(server, state),
             is_from_client: label.and_then(|label| label.is_from_client),
             is_error: origin.event.is_some() && is_occurrence,
             text: label.map_or_else(|| reason.clone(), |label| label.text.to_owned().into()),
@@ -496,7 +496,7 @@ impl MessageDigest {
             time: self.frame.time,
             frame: self.frame.frame,
             client: self.client_name(state),
-            server: build_text(|out| state.names.write_endpoint(self.class.server, out)),
+            server: text_of(self.class.server, state),
             is_from_client: Some(self.class.is_request),
             is_error: self.class.error.is_some(),
             text: self.text(state),
@@ -505,7 +505,7 @@ impl MessageDigest {
     }
 
     fn text(&self, state: &State) -> RedactableText {
-        build_text(|out| self.describe(state).write(&state.names, out))
+        text_of(self.describe(state), state)
     }
 
     /// Returns `Fetch v17 response: 64 records of orders`.

@@ -9,12 +9,13 @@ use foldhash::fast::RandomState;
 use hashlink::LinkedHashMap;
 use hashlink::linked_hash_map::RawEntryMut;
 use kraft_analysis::Analysis;
-use kraft_diagnosis::{Diagnosis, EntryGroup, FailedConnections, JudgedEpisode, Status};
+use kraft_diagnosis::{Argument, Diagnosis, EntryGroup, FailedConnections, JudgedEpisode, Status};
 use kraft_protocol::util::{BoundedMap, Endpoint, Name, OrderBy, RedactableText, TextSink, TimeDelta, Timestamp};
+use kraft_state::State;
 use kraft_state::facts::ClientKey;
-use kraft_state::{ClusterKey, State};
 
 use super::cell::{Cell, Cells, ColumnType, Keys};
+use super::entry::{build_text, text_of};
 use super::row_entries::{RowEntries, RowEntry, RowOwner, status_word};
 use super::scope::{Labels, Scope};
 use super::selection::Selection;
@@ -45,7 +46,10 @@ pub(crate) struct Column<R> {
 #[derive(Debug)]
 enum CellSource<R> {
     Text(fn(&R, &State, &mut RedactableText)),
+    Word(fn(&R, &State) -> Option<&'static str>),
+    Named(fn(&R, &State) -> Option<Argument>),
     Integer(fn(&R, &State) -> Option<i64>),
+    Observed(fn(&R) -> Option<i64>),
     Duration(fn(&R) -> Option<TimeDelta>),
     Time(fn(&R) -> Option<Timestamp>),
     Data(ColumnType, fn(&R, &TableContext) -> Cell),
@@ -56,6 +60,30 @@ pub(crate) const fn text<R>(name: &'static str, value_of: fn(&R, &State, &mut Re
     Column {
         name,
         source: CellSource::Text(value_of),
+    }
+}
+
+/// A column with fixed words, such as states. They are never masked.
+pub(crate) const fn word<R>(name: &'static str, value_of: fn(&R, &State) -> Option<&'static str>) -> Column<R> {
+    Column {
+        name,
+        source: CellSource::Word(value_of),
+    }
+}
+
+/// A column with names, addresses or partitions, which are written as in a sentence.
+pub(crate) const fn named<R>(name: &'static str, value_of: fn(&R, &State) -> Option<Argument>) -> Column<R> {
+    Column {
+        name,
+        source: CellSource::Named(value_of),
+    }
+}
+
+/// A column with counts of what was seen. If the capture has gaps, a count of 0 proves nothing and is unknown.
+pub(crate) const fn observed<R>(name: &'static str, value_of: fn(&R) -> Option<i64>) -> Column<R> {
+    Column {
+        name,
+        source: CellSource::Observed(value_of),
     }
 }
 
@@ -118,16 +146,28 @@ pub(crate) const fn problem<R: Row>() -> Column<R> {
 
 /// The column with the cluster id of a row, if another cluster has a group or topic with the same name.
 pub(crate) const fn cluster<R: Row>() -> Column<R> {
-    text("Cluster", |row, state, out| {
-        write_name(row.labels(state).distinct_cluster(state), state, out);
+    named("Cluster", |row, state| {
+        Some(row.labels(state).distinct_cluster(state)?.into())
+    })
+}
+
+/// A column with the client in the [labels](Row::labels) of a row: its id, or its host if it has none.
+pub(crate) const fn client<R: Row>(name: &'static str) -> Column<R> {
+    named(name, |row, state| Some(row.labels(state).client?.into()))
+}
+
+/// The column with the host of the client in the labels of a row.
+pub(crate) const fn client_address<R: Row>() -> Column<R> {
+    named("Client address", |row, state| {
+        Some(row.labels(state).client?.host.into())
     })
 }
 
 impl<R> Column<R> {
     const fn kind(&self) -> ColumnType {
         match self.source {
-            CellSource::Text(_) => ColumnType::Text,
-            CellSource::Integer(_) => ColumnType::Integer,
+            CellSource::Text(_) | CellSource::Word(_) | CellSource::Named(_) => ColumnType::Text,
+            CellSource::Integer(_) | CellSource::Observed(_) => ColumnType::Integer,
             CellSource::Duration(_) => ColumnType::Duration,
             CellSource::Time(_) => ColumnType::Time,
             CellSource::Data(column_type, _) => column_type,
@@ -136,11 +176,13 @@ impl<R> Column<R> {
 
     fn cell(&self, row: &R, context: &TableContext) -> Option<Cell> {
         Some(match self.source {
-            CellSource::Text(write) => {
-                let mut text = RedactableText::default();
-                write(row, context.state, &mut text);
-                text.compact().into()
-            }
+            CellSource::Text(write) => build_text(|out| write(row, context.state, out)).into(),
+            CellSource::Word(value_of) => RedactableText::from(value_of(row, context.state)?.to_owned()).into(),
+            CellSource::Named(value_of) => text_of(value_of(row, context.state)?, context.state).into(),
+            CellSource::Observed(value_of) => match value_of(row)? {
+                0 if context.has_gaps => Cell::Unknown,
+                count => Cell::Number(count),
+            },
             CellSource::Integer(value_of) => Cell::Number(value_of(row, context.state)?),
             CellSource::Duration(value_of) => Cell::Float(value_of(row)?.as_secs_f64()),
             CellSource::Time(value_of) => context.time_cell(value_of(row)?),
@@ -321,21 +363,13 @@ impl<'a> TableContext<'a> {
         Cell::Float((time - self.state.capture.coverage.start).as_secs_f64())
     }
 
-    /// A count of records or bytes in messages. If the capture has gaps, a 0 proves nothing and is unknown.
-    pub(crate) fn observed(&self, count: Option<i64>) -> Cell {
-        match count {
-            Some(0) if self.has_gaps => Cell::Unknown,
-            _ => count.map_or(Cell::Unknown, Cell::Number),
-        }
-    }
-
     fn entry_of(&self, row: &impl Row) -> Option<RowEntry<'a>> {
         self.entries.of(row.owner(self.state)?)
     }
 
     /// A name from the wire.
     pub(crate) fn name_cell(&self, name: Name) -> Cell {
-        Cell::of_name(name, &self.state.names)
+        text_of(name, self.state).into()
     }
 
     /// A display filter for the messages of a client, with its address if it shares its id. Empty if it has sent no id.
@@ -516,24 +550,6 @@ pub(crate) fn write_filter(field: &str, name: Name, state: &State, out: &mut Red
             text.extend(bytes.iter().map(|byte| char::from(*byte)));
         });
         out.text.push('"');
-    }
-}
-
-/// Writes a cluster id, if it is known and the capture has several.
-pub(crate) fn write_cluster(cluster: Option<ClusterKey>, state: &State, out: &mut RedactableText) {
-    let id = cluster.and_then(|cluster| state.distinct_cluster_id(cluster));
-    write_name(id, state, out);
-}
-
-/// Writes the id of a client, or its host if its id is null or empty.
-pub(crate) fn write_client(client: ClientKey, state: &State, out: &mut RedactableText) {
-    write_name(client.id.or(Some(client.host)), state, out);
-}
-
-/// Writes a name, if it is known.
-pub(crate) fn write_name(name: Option<Name>, state: &State, out: &mut RedactableText) {
-    if let Some(name) = name {
-        state.names.write(name, out);
     }
 }
 

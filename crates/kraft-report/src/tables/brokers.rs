@@ -18,8 +18,8 @@ use crate::cell::{Cell, ColumnType};
 use crate::filter;
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, data, duration, integer, problem, status, text, timestamp,
-    to_integer, write_cluster, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, data, duration, integer, named, problem, status, text,
+    timestamp, to_integer,
 };
 use crate::selection::TappedPdu;
 
@@ -51,8 +51,8 @@ impl Row for BrokerRow {
     const COLUMNS: &'static [Column<BrokerRow>] = &[
         integer("Broker", |row, state| to_integer(row.process(state)?.node.id)),
         status(),
-        text("Address", BrokerRow::write_address),
-        text("Source", |row, state, out| write_name(row.host, state, out)),
+        named("Address", BrokerRow::address),
+        named("Source", |row, _| Some(row.host?.into())),
         text("State", BrokerRow::write_state),
         problem(),
         data("Registered", ColumnType::Time, |row, context| {
@@ -70,14 +70,12 @@ impl Row for BrokerRow {
         duration("Longest gap", |row| row.max_heartbeat_gap),
         integer("Metadata offset", |row, _| row.metadata_offset),
         integer("Attempts", |row, _| to_integer(row.registration_attempts)),
-        text("Process", |row, state, out| {
-            if let Some(id) = row.process(state).and_then(|process| process.incarnation) {
-                Argument::Process(id).write(&state.names, out);
-            }
+        named("Process", |row, state| {
+            row.process(state)?.incarnation.map(Argument::Process)
         }),
         text("Filter", BrokerRow::write_filter),
-        text("Cluster", |row, state, out| {
-            write_cluster(row.process(state).map(|process| process.node.cluster), state, out);
+        named("Cluster", |row, state| {
+            Some(state.distinct_cluster_id(row.process(state)?.node.cluster)?.into())
         }),
     ];
 
@@ -109,12 +107,10 @@ impl BrokerRow {
         state.cluster.brokers.process(self.process)
     }
 
-    fn write_address(&self, state: &State, out: &mut RedactableText) {
-        let listener = self.process(state).map(|process| process.listener);
-        if let Some(listener) = listener.filter(|listener| listener.is_known()) {
-            state.names.write_endpoint(listener, out);
-        } else if let Some(host) = self.host {
-            state.names.write(host, out);
+    fn address(&self, state: &State) -> Option<Argument> {
+        match self.process(state) {
+            Some(process) if process.listener.is_known() => Some(process.listener.into()),
+            _ => Some(self.host?.into()),
         }
     }
 

@@ -18,8 +18,8 @@ use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, keys};
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, data, duration, integer, problem, status, text, to_integer,
-    write_name,
+    Column, CountedRows, Row, TableContext, TableSection, data, duration, integer, named, observed, problem, status,
+    text, to_integer, word,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -78,7 +78,9 @@ impl Identity {
             (false, None) if self.is_complete => out.text.push_str("none"),
             (false, None) => {}
         }
-        write_name(self.mechanism, state, out);
+        if let Some(mechanism) = self.mechanism {
+            state.names.write(mechanism, out);
+        }
     }
 }
 
@@ -128,20 +130,18 @@ impl ProducerProfile {
         }
     }
 
-    fn write_idempotence(&self, out: &mut RedactableText) {
-        out.text.push_str(match self.is_idempotent {
-            _ if self.is_transactional => "transactional",
-            Some(true) => "yes",
-            Some(false) => "no",
-            None => "",
-        });
+    fn idempotence(&self) -> Option<&'static str> {
+        if self.is_transactional {
+            return Some("transactional");
+        }
+        Some(if self.is_idempotent? { "yes" } else { "no" })
     }
 
-    fn write_codec(&self, out: &mut RedactableText) {
+    fn codec_name(&self) -> Option<&'static str> {
         match self.codec {
-            Some(codec) => out.text.push_str(codec.name()),
-            None if self.is_idempotent.is_some() => out.text.push_str("none"),
-            None => {}
+            Some(codec) => Some(codec.name()),
+            None if self.is_idempotent.is_some() => Some("none"),
+            None => None,
         }
     }
 
@@ -239,15 +239,11 @@ impl Row for ClientRow {
     const NAME: &'static str = "clients";
     const TITLE: &'static str = "Clients";
     const COLUMNS: &'static [Column<ClientRow>] = &[
-        text("Client", |row, state, out| write_name(row.client.id, state, out)),
+        named("Client", |row, _| Some(row.client.id?.into())),
         status(),
-        text("Address", |row, state, out| {
-            write_name(Some(row.client.host), state, out);
-        }),
-        text("Role", ClientRow::write_role),
-        text("Software", |row, state, out| {
-            write_name(row.identity(state).software, state, out);
-        }),
+        named("Address", |row, _| Some(row.client.host.into())),
+        word("Role", |row, state| Some(row.role(state))),
+        named("Software", |row, state| Some(row.identity(state).software?.into())),
         text("Authentication", |row, state, out| {
             row.identity(state).write_authentication(state, out);
         }),
@@ -256,23 +252,19 @@ impl Row for ClientRow {
         integer("Errors", |row, _| to_integer(row.errors?)),
         integer("Bytes", |row, _| Some(row.bytes_in + row.bytes_out)),
         integer("Bytes in", |row, _| Some(row.bytes_in)),
-        data("Bytes out", ColumnType::Integer, |row, context| {
-            context.observed(Some(row.bytes_out))
-        }),
+        observed("Bytes out", |row| Some(row.bytes_out)),
         integer("Connections", |row, _| to_integer(row.connections.total)),
         integer("Max open", |row, _| to_integer(row.connections.max_open)),
         duration("Throttled", |row| {
             Some(row.throttled).filter(|time| *time > TimeDelta::ZERO)
         }),
         text("Acks", |row, _, out| {
-            row.write_producer(out, |producer, out| write_acks(producer.acks, out));
+            if let Some(producer) = &row.producer {
+                write_acks(producer.acks, out);
+            }
         }),
-        text("Idempotent", |row, _, out| {
-            row.write_producer(out, ProducerProfile::write_idempotence);
-        }),
-        text("Codec", |row, _, out| {
-            row.write_producer(out, ProducerProfile::write_codec);
-        }),
+        word("Idempotent", |row, _| row.producer.as_ref()?.idempotence()),
+        word("Codec", |row, _| row.producer.as_ref()?.codec_name()),
         data("Compression ratio", ColumnType::Decimal, |row, _| {
             let ratio = row.producer.as_ref().and_then(|producer| producer.compression_ratio());
             ratio.map_or(Cell::Unknown, Cell::Float)
@@ -401,27 +393,21 @@ impl ClientRow {
             if !out.is_empty() {
                 out.text.push_str(", ");
             }
-            write_name(Some(user), state, out);
+            state.names.write(user, out);
         }
     }
 
-    fn write_producer(&self, out: &mut RedactableText, write: fn(&ProducerProfile, &mut RedactableText)) {
-        if let Some(producer) = &self.producer {
-            write(producer, out);
-        }
-    }
-
-    fn write_role(&self, state: &State, out: &mut RedactableText) {
+    fn role(&self, state: &State) -> &'static str {
         let uses = |key| self.apis.iter().any(|usage| usage.api.request.key == key);
         let is_node = state.role_of(self.client) != ClientRole::Application;
         let is_consumer = uses(FETCH_REQUEST.key) || uses(SHARE_FETCH_REQUEST.key);
-        out.text.push_str(match (uses(PRODUCE_REQUEST.key), is_consumer) {
+        match (uses(PRODUCE_REQUEST.key), is_consumer) {
             (false, _) if is_node => "cluster",
             (true, true) => "producer, consumer",
             (true, false) => "producer",
             (false, true) => "consumer",
             (false, false) => "other",
-        });
+        }
     }
 
     /// The requests of each API, the most frequent first. ApiVersions and SASL are only listed if the client has not got

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kraft_diagnosis::Argument;
 use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, FetchConfig, TopicPartition};
 use kraft_state::{ReaderAccount, ReaderId, State, is_fetch_api};
@@ -13,8 +12,8 @@ use super::table::Table;
 use crate::cell::ColumnType;
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, cluster, data, duration, integer, status, text, timestamp,
-    to_integer, write_client, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, client, client_address, cluster, data, duration, integer,
+    named, observed, status, timestamp, to_integer, word,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -100,45 +99,34 @@ impl Row for ConsumerRow {
     const NAME: &'static str = "consumers";
     const TITLE: &'static str = "Consumers";
     const COLUMNS: &'static [Column<ConsumerRow>] = &[
-        text("Client", |row, state, out| write_client(row.client, state, out)),
+        client("Client"),
         status(),
-        text("Client address", |row, state, out| {
-            write_name(Some(row.client.host), state, out);
-        }),
-        text("Topic", |row, state, out| write_name(Some(row.topic), state, out)),
+        client_address(),
+        named("Topic", |row, _| Some(row.topic.into())),
         integer("Partitions", |row, _| to_integer(row.partitions?)),
-        data("Received", ColumnType::Integer, |row, context| {
-            context.observed(to_integer(row.received.records))
-        }),
+        observed("Received", |row| to_integer(row.received.records)),
         integer("Delivered", |row, _| row.deliveries.delivered),
         integer("Delivered again", |row, _| row.deliveries.again),
-        data("Skipped", ColumnType::Integer, |row, context| {
-            context.observed(row.deliveries.skipped)
-        }),
+        observed("Skipped", |row| row.deliveries.skipped),
         integer("Aborted", |row, _| row.deliveries.aborted),
         integer("Unfetched", |row, _| row.unfetched),
-        data("Bytes", ColumnType::Integer, |row, context| {
-            context.observed(to_integer(row.received.bytes))
-        }),
+        observed("Bytes", |row| to_integer(row.received.bytes)),
         integer("Fetches", |row, _| to_integer(row.fetches?.responses)),
-        data("With records", ColumnType::Integer, |row, context| {
-            context.observed(to_integer(row.received.messages))
-        }),
+        observed("With records", |row| to_integer(row.received.messages)),
         duration("Latency", |row| row.fetches?.latency.mean()),
         duration("Pause", |row| row.fetches?.pause.mean()),
         timestamp("Last record", |row| Some(row.received.period?.last)),
         timestamp("Last fetch", |row| row.fetches?.last_request.map(|(time, _)| time)),
-        text("Isolation", |row, _, out| {
-            match row.fetches.and_then(|fetches| fetches.config()) {
-                Some(config) if config.is_read_committed => out.text.push_str("read_committed"),
-                Some(_) => out.text.push_str("read_uncommitted"),
-                None => {}
-            }
+        word("Isolation", |row, _| {
+            let config = row.fetches?.config()?;
+            Some(if config.is_read_committed {
+                "read_committed"
+            } else {
+                "read_uncommitted"
+            })
         }),
         integer("Min bytes", |row, _| to_integer(row.fetches?.config()?.min_bytes)),
-        text("Member of", |row, state, out| {
-            write_name(row.member_of(state), state, out);
-        }),
+        named("Member of", |row, state| Some(row.member_of(state)?.into())),
         duration("Max wait", |row| Some(row.fetches?.config()?.max_wait)),
         data("Filter", ColumnType::Text, |row, context| {
             context.client_filter(row.client).into()
@@ -167,22 +155,12 @@ impl Row for ConsumedPartitionRow {
     const NAME: &'static str = "consumed";
     const TITLE: &'static str = "Consumed records by partition";
     const COLUMNS: &'static [Column<ConsumedPartitionRow>] = &[
-        text("Client", |row, state, out| {
-            Argument::from(row.reader).write(&state.names, out);
-        }),
-        text("Client address", |row, state, out| {
-            if let ReaderId::Consumer(client) = row.reader {
-                write_name(Some(client.host), state, out);
-            }
-        }),
-        text("Partition", |row, state, out| {
-            Argument::Target(row.target).write(&state.names, out);
-        }),
+        named("Client", |row, _| Some(row.reader.into())),
+        client_address(),
+        named("Partition", |row, _| Some(row.target.into())),
         integer("Delivered", |row, _| row.deliveries.delivered),
         integer("Delivered again", |row, _| row.deliveries.again),
-        data("Skipped", ColumnType::Integer, |row, context| {
-            context.observed(row.deliveries.skipped)
-        }),
+        observed("Skipped", |row| row.deliveries.skipped),
         integer("Aborted", |row, _| row.deliveries.aborted),
         integer("Position", |row, _| row.position?.next_offset),
         integer("Log end", |row, _| row.position?.end_offset),

@@ -39,15 +39,15 @@ impl Period {
 
 /// The mean and the maximum of some durations.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Durations {
+pub(crate) struct Durations {
     count: u32,
     sum: TimeDelta,
     /// The longest duration; `None` if there is none.
-    pub(super) max: Option<TimeDelta>,
+    pub(crate) max: Option<TimeDelta>,
 }
 
 impl Durations {
-    pub(super) fn add(&mut self, duration: TimeDelta) {
+    pub(crate) fn add(&mut self, duration: TimeDelta) {
         self.merge(Durations {
             count: 1,
             sum: duration,
@@ -56,14 +56,14 @@ impl Durations {
     }
 
     /// Adds other durations.
-    pub(super) fn merge(&mut self, other: Durations) {
+    pub(crate) fn merge(&mut self, other: Durations) {
         self.count = self.count.saturating_add(other.count);
         self.sum = self.sum + other.sum;
         self.max = self.max.max(other.max);
     }
 
     /// The mean duration, or `None` if there is none.
-    pub(super) fn mean(&self) -> Option<TimeDelta> {
+    pub(crate) fn mean(&self) -> Option<TimeDelta> {
         self.max?;
         Some(self.sum / self.count.into())
     }

@@ -7,7 +7,7 @@ use kraft_diagnosis::Argument;
 use kraft_protocol::schema;
 use kraft_protocol::schema::error_codes::ErrorCode;
 use kraft_protocol::schema::messages::ENVELOPE_REQUEST;
-use kraft_protocol::util::{Endpoint, Name, NameKind, RedactableText, Timestamp};
+use kraft_protocol::util::{Endpoint, Name, NameKind};
 use kraft_state::State;
 use kraft_state::facts::{ClientKey, CountedError, TopicPartition};
 
@@ -16,8 +16,8 @@ use super::table::Table;
 use crate::cell::{Cell, ColumnType};
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, data, integer, status, text, timestamp, to_integer,
-    write_client, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, client, client_address, data, integer, named, status, text,
+    timestamp, to_integer, word,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -77,33 +77,26 @@ impl Row for ErrorRow {
     const NAME: &'static str = "errors";
     const TITLE: &'static str = "Errors";
     const COLUMNS: &'static [Column<ErrorRow>] = &[
-        text("Client", |row, state, out| {
-            write_client(row.key.client, state, out);
-        }),
+        client("Client"),
         status(),
-        text("API", |row, _, out| {
-            out.text.extend(schema::api(row.key.api).map(|api| api.name));
-        }),
+        word("API", |row, _| Some(schema::api(row.key.api)?.name)),
         text("Error", |row, _, out| match ErrorCode::from_code(row.key.code.into()) {
             Some(error) => out.text.push_str(error.name),
             None => _ = write!(out.text, "error {}", row.key.code),
         }),
-        text("Resource", ErrorRow::write_resource),
+        named("Resource", |row, _| {
+            Some(Argument::Target(TopicPartition {
+                topic: row.key.resource?,
+                partition: row.partition,
+            }))
+        }),
         integer("Responses", |row, _| to_integer(row.responses)),
         timestamp("First", |row| Some(row.period.first)),
         timestamp("Last", |row| Some(row.period.last)),
-        text("Server", |row, state, out| {
-            state.names.write_endpoint(row.key.server, out);
-        }),
-        text("Client address", |row, state, out| {
-            write_name(Some(row.key.client.host), state, out);
-        }),
-        text("Forwarded by", |row, state, out| {
-            if let Some(broker) = row.key.forwarded_by {
-                write_client(broker, state, out);
-            }
-        }),
-        text("Message", |row, state, out| write_name(row.message, state, out)),
+        named("Server", |row, _| Some(row.key.server.into())),
+        client_address(),
+        named("Forwarded by", |row, _| Some(row.key.forwarded_by?.into())),
+        named("Message", |row, _| Some(row.message?.into())),
         data("Filter", ColumnType::Text, ErrorRow::filter),
     ];
 
@@ -126,14 +119,7 @@ impl Row for ErrorRow {
 }
 
 impl ErrorRow {
-    fn add(&mut self, error: &CountedError, now: Timestamp) {
-        self.partition = self.partition.filter(|partition| Some(*partition) == error.partition);
-        self.message = error.message.or(self.message);
-        self.responses += 1;
-        self.period = Period::at(now).including(Some(self.period));
-    }
-
-    /// Adds a row that began later, under another name of the topic.
+    /// Adds a later response, or a row that began later under another name of the topic.
     fn merge(&mut self, later: &ErrorRow) {
         self.partition = self.partition.filter(|partition| Some(*partition) == later.partition);
         self.message = later.message.or(self.message);
@@ -156,16 +142,6 @@ impl ErrorRow {
         let _ = write!(filter.text, "kraft.api_key == {api} and kraft.error == {code}");
         filter.compact().into()
     }
-
-    fn write_resource(&self, state: &State, out: &mut RedactableText) {
-        if let Some(topic) = self.key.resource {
-            let target = TopicPartition {
-                topic,
-                partition: self.partition,
-            };
-            Argument::Target(target).write(&state.names, out);
-        }
-    }
 }
 
 /// The table `-z kraft,errors`. Errors that are a normal step of the protocol, such as `MEMBER_ID_REQUIRED`, are left out.
@@ -185,7 +161,7 @@ impl Table for ErrorTable {
             let Some(key) = ErrorRowKey::new(pdu, error) else {
                 return;
             };
-            let new_row = || ErrorRow {
+            let response = ErrorRow {
                 key,
                 node: if pdu.forwarded.is_none() {
                     pdu.node_id(state)
@@ -193,12 +169,16 @@ impl Table for ErrorTable {
                     None
                 },
                 partition: error.partition,
-                message: None,
-                responses: 0,
+                message: error.message,
+                responses: 1,
                 period: Period::at(now),
             };
+            let new_row = || ErrorRow {
+                responses: 0,
+                ..response
+            };
             if let Some(row) = self.errors.get_or_insert_with(key, new_row) {
-                row.add(error, now);
+                row.merge(&response);
             }
         }
     }

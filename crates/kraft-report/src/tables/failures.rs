@@ -14,7 +14,7 @@ use kraft_state::State;
 use super::counters::Period;
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, integer, status, text, timestamp, to_integer,
+    Column, CountedRows, Row, TableContext, TableSection, integer, named, status, text, timestamp, to_integer, word,
     write_server_filter,
 };
 
@@ -34,11 +34,9 @@ impl Row for FailureRow {
     const NAME: &'static str = "failed_connections";
     const TITLE: &'static str = "Failed connections";
     const COLUMNS: &'static [Column<FailureRow>] = &[
-        text("Address", |row, state, out| {
-            state.names.write_endpoint(row.server, out);
-        }),
+        named("Address", |row, _| Some(row.server.into())),
         status(),
-        text("State", |row, _, out| out.text.extend(row.outcome)),
+        word("State", |row, _| row.outcome),
         timestamp("First seen", |row| Some(row.period.first)),
         timestamp("Last seen", |row| Some(row.period.last)),
         integer("Attempts", |row, _| to_integer(row.attempts)),

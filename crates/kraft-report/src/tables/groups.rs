@@ -14,8 +14,8 @@ use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, PLAIN_LIST, abbreviate, keys};
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, cluster, data, integer, problem, status, text, to_integer,
-    write_filter, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, cluster, data, integer, named, problem, status, text,
+    to_integer, word, write_filter,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -43,18 +43,12 @@ impl Row for GroupRow {
     const NAME: &'static str = "groups";
     const TITLE: &'static str = "Groups";
     const COLUMNS: &'static [Column<GroupRow>] = &[
-        text("Group", |row, state, out| state.names.write(row.group, out)),
+        named("Group", |row, _| Some(row.group.into())),
         status(),
-        text("State", |row, state, out| {
-            out.text.extend(row.membership(state).map(|known| known.state.name()));
-        }),
+        word("State", |row, state| Some(row.membership(state)?.state.name())),
         problem(),
-        text("Protocol", |row, state, out| {
-            out.text.extend(row.group(state).and_then(|group| group.protocol));
-        }),
-        text("Assignor", |row, state, out| {
-            write_name(row.group(state).and_then(|group| group.assignor), state, out);
-        }),
+        word("Protocol", |row, state| row.group(state)?.protocol),
+        named("Assignor", |row, state| Some(row.group(state)?.assignor?.into())),
         integer("Generation", |row, state| state.groups.rebalances.generation(row.group)),
         integer("Members", |row, state| to_integer(row.membership(state)?.members)),
         data("Clients", PLAIN_LIST, GroupRow::clients),
@@ -68,10 +62,8 @@ impl Row for GroupRow {
         }),
         integer("Partitions", |row, _| row.partitions),
         data("Lag by partition", ColumnType::List(format_lags), GroupRow::lags),
-        text("Coordinator", |row, state, out| {
-            if let Some(server) = row.with_known_members(state).and_then(ConsumerGroup::coordinator) {
-                state.names.write_endpoint(server, out);
-            }
+        named("Coordinator", |row, state| {
+            Some(row.with_known_members(state)?.coordinator()?.into())
         }),
         text("Filter", |row, state, out| {
             write_filter("kraft.group", row.group, state, out);
@@ -96,7 +88,7 @@ impl GroupRow {
         let mut lags = Vec::new();
         for row in &partitions {
             let target = row.target;
-            lags.extend(row.lag().map(|records| PartitionLag { target, records }));
+            lags.extend(row.offsets.lag().map(|records| PartitionLag { target, records }));
         }
         lags.order_by(|lag| (Reverse(lag.records), lag.target));
         let has_id_without_name = partitions.iter().any(|row| row.target.topic.kind() == NameKind::Id);

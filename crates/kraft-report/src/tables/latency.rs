@@ -14,7 +14,8 @@ use kraft_state::{BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTi
 use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, abbreviate, keys};
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, data, duration, integer, text, to_integer, write_client,
+    Column, CountedRows, Row, TableContext, TableSection, client, client_address, data, duration, integer, named, text,
+    to_integer, word,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -50,13 +51,9 @@ impl Row for BreakdownRow {
     const NAME: &'static str = "latency";
     const TITLE: &'static str = "Latency breakdown";
     const COLUMNS: &'static [Column<BreakdownRow>] = &[
-        text("Client", |row, state, out| {
-            write_client(row.key.client, state, out);
-        }),
-        text("Broker", |row, state, out| {
-            state.names.write_endpoint(row.key.server, out);
-        }),
-        text("Role", |row, _, out| out.text.push_str(role_name(row.key.role))),
+        client("Client"),
+        named("Broker", |row, _| Some(row.key.server.into())),
+        word("Role", |row, _| Some(role_name(row.key.role))),
         integer("Requests", |row, _| to_integer(row.stats.requests)),
         duration("RTT", |row| row.round_trip),
         duration("Queue time", |row| row.stats.mean(row.stats.queue)),
@@ -77,9 +74,7 @@ impl Row for BreakdownRow {
             row.main_phases()
         }),
         integer("Records/request", |row, _| row.records_per_request()),
-        text("Client address", |row, state, out| {
-            state.names.write(row.key.client.host, out);
-        }),
+        client_address(),
     ];
 
     fn labels(&self, _: &State) -> Labels {
@@ -153,11 +148,9 @@ impl Row for ApiRow {
     const NAME: &'static str = "latency_by_api";
     const TITLE: &'static str = "Request latency by API, excluding long polls";
     const COLUMNS: &'static [Column<ApiRow>] = &[
-        text("API", |row, _, out| out.text.push_str(row.api.name)),
-        text("Role", |row, _, out| {
-            if row.is_replication {
-                out.text.push_str(role_name(ConnectionRole::Cluster));
-            }
+        word("API", |row, _| Some(row.api.name)),
+        word("Role", |row, _| {
+            row.is_replication.then_some(role_name(ConnectionRole::Cluster))
         }),
         integer("Requests", |row, _| to_integer(row.histogram.len())),
         duration("p50", |row| Some(row.quantile(0.5))),
@@ -189,17 +182,13 @@ impl Row for SlowRequestRow {
     const NAME: &'static str = "slowest_requests";
     const TITLE: &'static str = "Slowest requests";
     const COLUMNS: &'static [Column<SlowRequestRow>] = &[
-        text("Client", |row, state, out| write_client(row.client, state, out)),
-        text("Broker", |row, state, out| {
-            state.names.write_endpoint(row.server, out);
-        }),
-        text("API", |row, _, out| out.text.push_str(row.api.name)),
+        client("Client"),
+        named("Broker", |row, _| Some(row.server.into())),
+        word("API", |row, _| Some(row.api.name)),
         duration("Latency", |row| Some(row.latency)),
         duration("Queue time", |row| Some(row.queue_and_service?.0)),
         duration("Service time", |row| Some(row.queue_and_service?.1)),
-        text("Client address", |row, state, out| {
-            state.names.write(row.client.host, out);
-        }),
+        client_address(),
         integer("Frame", |row, _| to_integer(row.frame)),
         text("Filter", |row, _, out| {
             let _ = write!(out.text, "frame.number == {0} or kraft.response_in == {0}", row.frame);

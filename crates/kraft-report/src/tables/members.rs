@@ -1,6 +1,6 @@
 //! The members table: the members that each group has at the end of the capture.
 
-use kraft_protocol::util::{Name, OrderBy, RedactableText};
+use kraft_protocol::util::{Name, OrderBy};
 use kraft_state::{GroupMember, State};
 
 use super::rebalances::{format_partitions, partitions_cell};
@@ -8,8 +8,8 @@ use super::table::Table;
 use crate::cell::{Cell, ColumnType, PLAIN_LIST};
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, cluster, data, duration, status, text, timestamp,
-    write_client, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, client, client_address, cluster, data, duration, named,
+    status, timestamp, word,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -24,18 +24,12 @@ impl Row for MemberRow {
     const NAME: &'static str = "members";
     const TITLE: &'static str = "Group members";
     const COLUMNS: &'static [Column<MemberRow>] = &[
-        text("Group", |row, state, out| write_name(Some(row.group), state, out)),
-        text("Client", |row, state, out| {
-            write_client(row.member.client, state, out);
-        }),
+        named("Group", |row, _| Some(row.group.into())),
+        client("Client"),
         status(),
-        text("Client address", |row, state, out| {
-            write_name(Some(row.member.client.host), state, out);
-        }),
-        text("State", MemberRow::write_state),
-        text("Instance id", |row, state, out| {
-            write_name(row.member.instance_id, state, out);
-        }),
+        client_address(),
+        word("State", MemberRow::state),
+        named("Instance id", |row, _| Some(row.member.instance_id?.into())),
         timestamp("First", |row| Some(row.member.began)),
         timestamp("Last", |row| Some(row.member.last_request.time)),
         duration("Session timeout", |row| row.member.timeouts.session),
@@ -69,18 +63,18 @@ pub(crate) const DISCONNECTED: &str = "disconnected";
 pub(crate) const SESSION_EXPIRED: &str = "session expired";
 
 impl MemberRow {
-    fn write_state(&self, state: &State, out: &mut RedactableText) {
-        let group = state.groups.all.get(&self.group);
-        if group.is_none_or(|group| state.may_be_elsewhere(group, &self.member)) {
-            return;
+    fn state(&self, state: &State) -> Option<&'static str> {
+        let group = state.groups.all.get(&self.group)?;
+        if state.may_be_elsewhere(group, &self.member) {
+            return None;
         }
-        out.text.push_str(if self.member.is_session_expired(state.now) {
+        Some(if self.member.is_session_expired(state.now) {
             SESSION_EXPIRED
         } else if state.connection(self.member.connection).is_closed() {
             DISCONNECTED
         } else {
             "active"
-        });
+        })
     }
 }
 

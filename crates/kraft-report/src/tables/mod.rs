@@ -6,7 +6,7 @@
 mod brokers;
 pub(crate) mod clients;
 mod consumers;
-mod counters;
+pub(crate) mod counters;
 mod errors;
 mod failures;
 mod groups;

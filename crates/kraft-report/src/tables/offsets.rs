@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use kraft_diagnosis::Argument;
 use kraft_protocol::util::Name;
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{ConsumerGroup, CurrentOffsets, State};
@@ -10,8 +9,8 @@ use kraft_state::{ConsumerGroup, CurrentOffsets, State};
 use super::table::Table;
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, MAX_ROWS, Row, TableContext, TableSection, cluster, integer, status, text, timestamp,
-    write_client, write_filter, write_name,
+    Column, CountedRows, MAX_ROWS, Row, TableContext, TableSection, client, client_address, cluster, integer, named,
+    status, text, timestamp, write_filter,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -23,31 +22,23 @@ pub(super) struct OffsetRow {
     pub(super) target: TopicPartition,
     /// The member to which the partition is assigned, or else the consumer that has fetched it last.
     owner: Option<ClientKey>,
-    offsets: CurrentOffsets,
+    pub(super) offsets: CurrentOffsets,
 }
 
 impl Row for OffsetRow {
     const NAME: &'static str = "offsets";
     const TITLE: &'static str = "Group offsets";
     const COLUMNS: &'static [Column<OffsetRow>] = &[
-        text("Group", |row, state, out| write_name(Some(row.group), state, out)),
+        named("Group", |row, _| Some(row.group.into())),
         status(),
-        text("Partition", |row, state, out| {
-            Argument::Target(row.target).write(&state.names, out);
-        }),
-        text("Owner", |row, state, out| {
-            if let Some(owner) = row.owner {
-                write_client(owner, state, out);
-            }
-        }),
-        text("Client address", |row, state, out| {
-            write_name(row.owner.map(|owner| owner.host), state, out);
-        }),
+        named("Partition", |row, _| Some(row.target.into())),
+        client("Owner"),
+        client_address(),
         integer("Committed", |row, _| row.offsets.committed),
         timestamp("Last advance", |row| row.offsets.advanced_at),
         integer("Position", |row, _| row.offsets.position),
         integer("Log end", |row, _| row.offsets.log_end),
-        integer("Lag", |row, _| row.lag()),
+        integer("Lag", |row, _| row.offsets.lag()),
         timestamp("Last fetch", |row| row.offsets.fetched_at),
         text("Filter", |row, state, out| {
             write_filter("kraft.group", row.group, state, out);
@@ -64,13 +55,6 @@ impl Row for OffsetRow {
             client: self.owner,
             ..Labels::group(self.group).with_topic(self.target.topic, state)
         }
-    }
-}
-
-impl OffsetRow {
-    /// The consumer lag, if it is known.
-    pub(super) fn lag(&self) -> Option<i64> {
-        self.offsets.lag()
     }
 }
 

@@ -1,7 +1,6 @@
 //! The producers table: what has become of the records of each producer, by topic and by partition.
 
 use foldhash::HashMap;
-use kraft_diagnosis::Argument;
 use kraft_protocol::decode::Codec;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::util::{Direction, Name, OrderBy};
@@ -14,8 +13,8 @@ use super::table::Table;
 use crate::cell::ColumnType;
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, cluster, data, duration, integer, status, text, timestamp,
-    to_integer, write_client, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, client, client_address, cluster, data, duration, integer,
+    named, observed, status, text, timestamp, to_integer, word,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -74,28 +73,20 @@ impl Row for ProducerRow {
     const NAME: &'static str = "producers";
     const TITLE: &'static str = "Producers";
     const COLUMNS: &'static [Column<ProducerRow>] = &[
-        text("Client", |row, state, out| write_client(row.client, state, out)),
+        client("Client"),
         status(),
-        text("Client address", |row, state, out| {
-            write_name(Some(row.client.host), state, out);
-        }),
-        text("Topic", |row, state, out| write_name(Some(row.topic), state, out)),
+        client_address(),
+        named("Topic", |row, _| Some(row.topic.into())),
         integer("Partitions", |row, _| to_integer(row.partitions?)),
-        data("Sent", ColumnType::Integer, |row, context| {
-            context.observed(to_integer(row.sent.records))
-        }),
-        data("Acked", ColumnType::Integer, |row, context| {
-            context.observed(row.outcomes.acknowledged)
-        }),
-        data("Got error", ColumnType::Integer, |row, context| {
-            context.observed(row.outcomes.failed)
-        }),
+        observed("Sent", |row| to_integer(row.sent.records)),
+        observed("Acked", |row| row.outcomes.acknowledged),
+        observed("Got error", |row| row.outcomes.failed),
         integer("Bytes", |row, _| to_integer(row.sent.bytes)),
         integer("Records/request", |row, _| row.sent.records_per_message()),
-        text("Compression", |row, _, out| {
+        word("Compression", |row, _| {
             // Without a count of records, no batch header was captured.
             let uncompressed = if row.sent.records > 0 { "none" } else { "" };
-            out.text.push_str(row.producer.codec.map_or(uncompressed, Codec::name));
+            Some(row.producer.codec.map_or(uncompressed, Codec::name))
         }),
         integer("Batch size", |row, _| {
             to_integer(row.sent.bytes.checked_div(row.producer.batches)?)
@@ -137,22 +128,12 @@ impl Row for ProducedPartitionRow {
     const NAME: &'static str = "produced";
     const TITLE: &'static str = "Produced records by partition";
     const COLUMNS: &'static [Column<ProducedPartitionRow>] = &[
-        text("Client", |row, state, out| write_client(row.client, state, out)),
-        text("Client address", |row, state, out| {
-            write_name(Some(row.client.host), state, out);
-        }),
-        text("Partition", |row, state, out| {
-            Argument::Target(row.target).write(&state.names, out);
-        }),
-        data("Sent", ColumnType::Integer, |row, context| {
-            context.observed(to_integer(row.sent))
-        }),
-        data("Acked", ColumnType::Integer, |row, context| {
-            context.observed(row.outcomes.acknowledged)
-        }),
-        data("Got error", ColumnType::Integer, |row, context| {
-            context.observed(row.outcomes.failed)
-        }),
+        client("Client"),
+        client_address(),
+        named("Partition", |row, _| Some(row.target.into())),
+        observed("Sent", |row| to_integer(row.sent)),
+        observed("Acked", |row| row.outcomes.acknowledged),
+        observed("Got error", |row| row.outcomes.failed),
         cluster(),
     ];
 

@@ -4,6 +4,7 @@ use std::fmt::Write;
 use std::ops::RangeInclusive;
 
 use foldhash::HashMap;
+use kraft_diagnosis::Argument;
 use kraft_protocol::schema::messages::{
     BEGIN_QUORUM_EPOCH_REQUEST as BEGIN, CONTROLLER_REGISTRATION_REQUEST as REGISTER, END_QUORUM_EPOCH_REQUEST as END,
     FETCH_REQUEST as FETCH, FETCH_SNAPSHOT_REQUEST as SNAPSHOT, VOTE_REQUEST as VOTE,
@@ -15,8 +16,8 @@ use super::failures;
 use super::table::Table;
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, integer, problem, status, text, timestamp, to_integer,
-    write_cluster, write_server_filter,
+    Column, CountedRows, Row, TableContext, TableSection, integer, named, problem, status, text, timestamp, to_integer,
+    word, write_server_filter,
 };
 use crate::selection::TappedPdu;
 
@@ -78,14 +79,8 @@ impl Row for NodeRow {
             to_integer(state.cluster.quorum_nodes.get(row.id)?.node)
         }),
         status(),
-        text("Address", |row, state, out| {
-            if let Some(address) = row.address {
-                state.names.write_endpoint(address, out);
-            }
-        }),
-        text("State", |row, state, out| {
-            out.text.push_str(state.quorum_node_status(row.id).role.name());
-        }),
+        named("Address", |row, _| Some(row.address?.into())),
+        word("State", |row, state| Some(state.quorum_node_status(row.id).role.name())),
         problem(),
         integer("Epoch", |row, state| {
             to_integer(state.quorum_node_status(row.id).epoch?)
@@ -98,7 +93,7 @@ impl Row for NodeRow {
         integer("Votes granted", |row, _| to_integer(row.votes.granted)),
         integer("Pre-votes requested", |row, _| to_integer(row.pre_votes.requested)),
         integer("Pre-votes granted", |row, _| to_integer(row.pre_votes.granted)),
-        text("Cluster", |row, state, out| write_cluster_of(row.id, state, out)),
+        named("Cluster", |row, state| cluster_of(row.id, state)),
     ];
 
     fn owner(&self, state: &State) -> Option<RowOwner> {
@@ -107,9 +102,10 @@ impl Row for NodeRow {
     }
 }
 
-fn write_cluster_of(id: QuorumNodeId, state: &State, out: &mut RedactableText) {
-    let node = state.cluster.quorum_nodes.get(id);
-    write_cluster(node.map(|node| state.cluster_key(node.cluster)), state, out);
+/// The cluster id of a node, if it is needed to tell clusters apart.
+fn cluster_of(id: QuorumNodeId, state: &State) -> Option<Argument> {
+    let node = state.cluster.quorum_nodes.get(id)?;
+    Some(state.distinct_cluster_id(state.cluster_key(node.cluster))?.into())
 }
 
 impl NodeRow {
@@ -142,6 +138,17 @@ impl NodeRow {
     fn count_response(&mut self, pdu: &TappedPdu) {
         self.last_seen = pdu.frame_ref;
         self.address = Some(pdu.server);
+    }
+
+    /// Counts a vote that this node has requested or was granted.
+    fn count_vote(&mut self, change: Change) {
+        match change {
+            Change::VoteRequested(round) => self.vote_counts(round).requested += 1,
+            Change::VoteCast {
+                vote, granted: true, ..
+            } => self.vote_counts(vote).granted += 1,
+            _ => {}
+        }
     }
 
     fn vote_counts(&mut self, round: ElectionRound) -> &mut VoteCounts {
@@ -199,18 +206,14 @@ impl Row for LeaderRow {
     const TITLE: &'static str = "Leaders by epoch";
     const COLUMNS: &'static [Column<LeaderRow>] = &[
         integer("Node", |row, _| to_integer(row.node)),
-        text("State", |_, _, out| out.text.push_str(QuorumRole::Leader.name())),
+        word("State", |_, _| Some(QuorumRole::Leader.name())),
         integer("Epoch", |row, _| to_integer(row.epoch)),
         timestamp("First seen", |row| Some(row.at.time)),
         timestamp("Last seen", |row| Some(row.last_seen)),
         text("Filter", |row, _, out| {
             let _ = write!(out.text, "frame.number == {}", row.at.frame);
         }),
-        text("Cluster", |row, state, out| {
-            if let Some(reporter) = row.reporter {
-                write_cluster_of(reporter, state, out);
-            }
-        }),
+        named("Cluster", |row, state| cluster_of(row.reporter?, state)),
     ];
 }
 
@@ -228,25 +231,6 @@ impl QuorumTable {
     fn row(&mut self, id: Option<QuorumNodeId>, at: FrameRef) -> Option<&mut NodeRow> {
         let id = id?;
         self.nodes.get_or_insert_with(id, || NodeRow::new(id, at))
-    }
-
-    /// Counts a vote that the node `client` has requested or received.
-    fn count_vote(&mut self, change: Change, client: Option<QuorumNodeId>, at: FrameRef) {
-        match change {
-            Change::VoteRequested(round) => {
-                if let Some(row) = self.row(client, at) {
-                    row.vote_counts(round).requested += 1;
-                }
-            }
-            Change::VoteCast {
-                vote, granted: true, ..
-            } => {
-                if let Some(row) = self.row(client, at) {
-                    row.vote_counts(vote).granted += 1;
-                }
-            }
-            _ => {}
-        }
     }
 
     /// Adds the row for a new leader, and makes sure that the leader has a row among the nodes.
@@ -307,7 +291,9 @@ impl Table for QuorumTable {
                 };
                 self.add_leader(id, leader, state);
             }
-            self.count_vote(change, nodes.client, pdu.frame_ref);
+            if let Some(row) = self.row(nodes.client, pdu.frame_ref) {
+                row.count_vote(change);
+            }
         }
         if let (Direction::Response, Some(server)) = (pdu.direction, nodes.server) {
             self.confirm_leader(server, pdu);

@@ -11,7 +11,8 @@ use kraft_state::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, State, Tri
 use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, keys};
 use crate::rows::{
-    Column, MAX_ROWS, Row, TableContext, TableSection, cluster, data, duration, integer, text, timestamp, write_filter,
+    Column, MAX_ROWS, Row, TableContext, TableSection, cluster, data, duration, integer, named, text, timestamp,
+    write_filter,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -37,7 +38,7 @@ impl Row for RebalanceRow {
     const NAME: &'static str = "rebalances";
     const TITLE: &'static str = "Rebalances";
     const COLUMNS: &'static [Column<RebalanceRow>] = &[
-        text("Group", |row, state, out| state.names.write(row.group, out)),
+        named("Group", |row, _| Some(row.group.into())),
         integer("Generation", |row, _| row.generation),
         timestamp("Start", |row| Some(row.start)),
         duration("Duration", |row| row.duration),

@@ -4,14 +4,15 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use kraft_diagnosis::Argument;
 use kraft_protocol::util::{Endpoint, Timestamp};
 use kraft_state::facts::TopicPartition;
 use kraft_state::{ReaderAccount, ReaderId, State};
 
 use super::table::Table;
 use crate::row_entries::RowOwner;
-use crate::rows::{Column, Row, TableContext, TableSection, integer, problem, status, text, timestamp, to_integer};
+use crate::rows::{
+    Column, Row, TableContext, TableSection, integer, named, problem, status, text, timestamp, to_integer,
+};
 use crate::selection::TappedPdu;
 
 /// How far a reader has got in a partition.
@@ -77,12 +78,8 @@ impl Row for FollowerRow {
     const COLUMNS: &'static [Column<FollowerRow>] = &[
         integer("Follower", |row, _| to_integer(row.follower)),
         status(),
-        text("Leader", |row, state, out| {
-            state.names.write_endpoint(row.position.server, out);
-        }),
-        text("Furthest behind", |row, state, out| {
-            Argument::Target(row.target).write(&state.names, out);
-        }),
+        named("Leader", |row, _| Some(row.position.server.into())),
+        named("Furthest behind", |row, _| Some(row.target.into())),
         integer("Position", |row, _| row.position.next_offset),
         integer("High watermark", |row, _| row.position.end_offset),
         integer("Lag", |row, _| to_integer(row.position.lag?)),

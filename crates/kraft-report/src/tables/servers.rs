@@ -11,7 +11,7 @@ use super::failures;
 use super::table::Table;
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, duration, integer, problem, status, text, timestamp,
+    Column, CountedRows, Row, TableContext, TableSection, duration, integer, named, problem, status, text, timestamp,
     to_integer, write_server_filter,
 };
 use crate::selection::TappedPdu;
@@ -37,9 +37,7 @@ impl Row for ServerRow {
     const NAME: &'static str = "servers";
     const TITLE: &'static str = "Servers";
     const COLUMNS: &'static [Column<ServerRow>] = &[
-        text("Address", |row, state, out| {
-            state.names.write_endpoint(row.address, out);
-        }),
+        named("Address", |row, _| Some(row.address.into())),
         status(),
         text("Role", |row, state, out| {
             if state.endpoints.servers.get(row.address).is_controller {

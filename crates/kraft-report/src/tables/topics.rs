@@ -14,8 +14,8 @@ use super::table::Table;
 use crate::cell::{Cell, ColumnType, PLAIN_LIST};
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, cluster, data, duration, integer, problem, status, text,
-    timestamp, to_integer, write_filter,
+    Column, CountedRows, Row, TableContext, TableSection, cluster, data, duration, integer, named, observed, problem,
+    status, text, timestamp, to_integer, write_filter,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -96,22 +96,14 @@ impl Row for TopicRow {
     const NAME: &'static str = "topics";
     const TITLE: &'static str = "Topics";
     const COLUMNS: &'static [Column<TopicRow>] = &[
-        text("Topic", |row, state, out| state.names.write(row.topic, out)),
+        named("Topic", |row, _| Some(row.topic.into())),
         status(),
         data("Producers", PLAIN_LIST, |row, context| row.produced.clients(context)),
-        data("Records produced", ColumnType::Integer, |row, context| {
-            context.observed(row.produced_count())
-        }),
-        data("Bytes sent", ColumnType::Integer, |row, context| {
-            context.observed(Some(row.produced.bytes))
-        }),
+        observed("Records produced", TopicRow::produced_count),
+        observed("Bytes sent", |row| Some(row.produced.bytes)),
         data("Consumers", PLAIN_LIST, |row, context| row.consumed.clients(context)),
-        data("Records consumed", ColumnType::Integer, |row, context| {
-            context.observed(Some(row.records_consumed))
-        }),
-        data("Bytes consumed", ColumnType::Integer, |row, context| {
-            context.observed(Some(row.consumed.bytes))
-        }),
+        observed("Records consumed", |row| Some(row.records_consumed)),
+        observed("Bytes consumed", |row| Some(row.consumed.bytes)),
         integer("Errors", |row, _| to_integer(row.errors)),
         data("Produced/s", ColumnType::Decimal, |row, context| {
             row.produced.rate(row.produced_count(), context)

@@ -7,8 +7,9 @@ use kraft_state::facts::ProducedRecords;
 use kraft_state::{LagValue, State};
 
 use super::{GroupLag, Interval};
-use crate::entry::build_text;
+use crate::entry::text_of;
 use crate::selection::{Selection, TappedPdu};
+use crate::tables::counters::Durations;
 
 /// The number of groups whose lag one chart can show.
 const MAX_LAG_GROUPS: usize = 5;
@@ -19,22 +20,16 @@ struct IntervalTotals {
     produced: u64,
     consumed: u64,
     errors: u64,
-    /// The number of requests in `total_latency` and `max_latency`.
-    requests: i64,
-    total_latency: TimeDelta,
-    max_latency: TimeDelta,
+    latency: Durations,
 }
 
 impl Mergeable for IntervalTotals {
-    fn merge(self, later: IntervalTotals) -> IntervalTotals {
-        IntervalTotals {
-            produced: self.produced + later.produced,
-            consumed: self.consumed + later.consumed,
-            errors: self.errors + later.errors,
-            requests: self.requests + later.requests,
-            total_latency: self.total_latency + later.total_latency,
-            max_latency: self.max_latency.max(later.max_latency),
-        }
+    fn merge(mut self, later: IntervalTotals) -> IntervalTotals {
+        self.produced += later.produced;
+        self.consumed += later.consumed;
+        self.errors += later.errors;
+        self.latency.merge(later.latency);
+        self
     }
 }
 
@@ -63,9 +58,7 @@ impl MetricsBuilder {
         }
         if !pdu.is_replication() && !pdu.waits_for_group() {
             if let Some(latency) = pdu.latency() {
-                totals.requests = 1;
-                totals.total_latency = latency;
-                totals.max_latency = latency;
+                totals.latency.add(latency);
             }
         }
         self.totals.add(pdu.frame_ref.time, totals);
@@ -77,19 +70,14 @@ impl MetricsBuilder {
         let mut intervals = Vec::with_capacity(grid.len);
         for (index, totals) in self.totals.resample(grid).into_iter().enumerate() {
             let totals = totals.unwrap_or_default();
-            let mut interval = Interval {
+            intervals.push(Interval {
                 start: grid.start_of(index),
                 records_produced: knows_produced.then_some(totals.produced),
                 records_consumed: totals.consumed,
                 errors: totals.errors,
-                mean_latency: None,
-                max_latency: None,
-            };
-            if totals.requests > 0 {
-                interval.mean_latency = Some((totals.total_latency / totals.requests).as_secs_f64());
-                interval.max_latency = Some(totals.max_latency.as_secs_f64());
-            }
-            intervals.push(interval);
+                mean_latency: totals.latency.mean().map(TimeDelta::as_secs_f64),
+                max_latency: totals.latency.max.map(TimeDelta::as_secs_f64),
+            });
         }
         intervals
     }
@@ -128,7 +116,7 @@ fn group_lag(name: Name, grid: TimeGrid, state: &State) -> Option<GroupLag> {
         return None;
     }
     Some(GroupLag {
-        group: build_text(|out| state.names.write(name, out)),
+        group: text_of(name, state),
         lag,
     })
 }

@@ -5,7 +5,7 @@ use kraft_diagnosis::{Argument, EntryGroup, Sentence, say};
 use kraft_protocol::util::{Endpoint, Name, RedactableText, TimeDelta};
 use kraft_state::{ClusterKey, NodeId, ProcessId, QuorumNodeId, QuorumRole, State};
 
-use crate::entry::build_text;
+use crate::entry::text_of;
 
 /// A sender of messages whose state is tracked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -112,7 +112,7 @@ impl LaneOwner {
             LaneOwner::Server(server) => say!("Server {server}", server),
             LaneOwner::Group(group) => say!("Group {group}", group),
         };
-        build_text(|out| name.write(&state.names, out))
+        text_of(name, state)
     }
 
     /// How long the party may be silent while it is running: somewhat longer than its fetch or heartbeat interval.
@@ -138,10 +138,7 @@ impl AffectedParties {
     /// Collects the parties of an entry, and of those that are folded under it.
     pub(super) fn of(group: &EntryGroup, state: &State) -> AffectedParties {
         let mut parties = AffectedParties::default();
-        let members = std::iter::once(group)
-            .chain(&group.related)
-            .flat_map(|entry| &entry.members);
-        for member in members {
+        for member in group.all_members() {
             let explained = &member.headline;
             parties.node_ids.extend(explained.origin.component.node_id());
             parties.clusters.extend(member.cluster(state));
