@@ -17,8 +17,8 @@ use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{self, APIS, Api, ErrorCodeSet, FieldSubject, FieldType, FilterValue, header};
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{Direction, Name, NameKind, PduId};
-use kraft_report::not_read::describe_oversized_messages;
-use kraft_report::{CountedItems, NotRead, NotReadReason};
+use kraft_report::NotRead;
+use kraft_report::not_read::{MESSAGES, describe_oversized_messages, describe_undecoded};
 use kraft_state::facts::ClientKey;
 use kraft_state::{CopyStatus, OriginalsOnly, State, count_with_example};
 use serde::ser::{Serialize, SerializeMap, Serializer};
@@ -221,12 +221,9 @@ impl<W: Write> MessageExport<W> {
     /// # Errors
     /// [`io::ErrorKind::InvalidInput`] if a selected client or topic is not in the capture.
     pub fn not_read(&self, mut entries: Vec<NotRead>, state: &State) -> io::Result<Vec<NotRead>> {
-        let damaged = CountedItems {
-            count_and_frame: self.damaged,
-            nouns: ["A message", "messages"],
-        };
-        entries.extend(damaged.describe(
-            NotReadReason::Undecoded,
+        entries.extend(describe_undecoded(
+            self.damaged,
+            MESSAGES,
             "could not be decoded completely, or had an invalid batch, so fields may be missing",
             "The key faults of a line says why",
         ));

@@ -23,7 +23,9 @@ impl Headline {
     pub(crate) fn of(report: &Report, frontend: Frontend) -> Option<Headline> {
         let (title, detail) = match (report.verdict, failure_without_messages(report)) {
             (Verdict::Problems, _) => return None,
-            _ if report.is_analysis_off() => ("No diagnosis: the analysis is turned off", None),
+            _ if report.has_not_read(&[NotReadReason::AnalysisOff]) => {
+                ("No diagnosis: the analysis is turned off", None)
+            }
             (_, Some(failure)) => return Some(Headline::of_failure(failure, report, frontend)),
             (Verdict::Ok, None) => ("No problems detected", None),
             (Verdict::Warnings, None) => ("No problems, but there are warnings", None),
@@ -90,10 +92,7 @@ fn failure_without_messages(report: &Report) -> Option<&Entry> {
 }
 
 fn is_all_encrypted(report: &Report) -> bool {
-    let has_encrypted = report
-        .not_read
-        .iter()
-        .any(|entry| entry.reason == NotReadReason::Encrypted);
+    let has_encrypted = report.has_not_read(&[NotReadReason::Encrypted]);
     has_encrypted && report.capture.messages == 0 && report.narrowed_to.is_none()
 }
 

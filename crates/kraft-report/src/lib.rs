@@ -40,7 +40,7 @@ pub use evidence::EvidenceLog;
 pub use marks::{MARK_EXPERT_INFOS, Mark, MarkKind, MarkedFrame, Marks};
 pub use mask::NameMasker;
 pub use menu::submenu_of;
-pub use not_read::{CountedItems, ResetLoss};
+pub use not_read::ResetLoss;
 pub use rows::{TableSection, omitted_rows_text};
 pub use rule_name::RuleName;
 pub use scope::{ClientFilter, Labels, Narrowing, Scope, similar_names};
@@ -277,11 +277,9 @@ impl Report {
         report
     }
 
-    /// Whether the report was made while the preference `kraft.analyze` was off.
-    fn is_analysis_off(&self) -> bool {
-        self.not_read
-            .iter()
-            .any(|entry| entry.reason == NotReadReason::AnalysisOff)
+    /// Whether something was not read for one of these reasons.
+    fn has_not_read(&self, reasons: &[NotReadReason]) -> bool {
+        self.not_read.iter().any(|entry| reasons.contains(&entry.reason))
     }
 
     /// Counts the events, notes and findings that the report lacks. None of them can change the verdict.

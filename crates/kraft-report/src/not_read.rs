@@ -53,25 +53,22 @@ pub fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<NotRead
         entries.push(describe_analysis_off("the messages were not checked"));
     }
     if entries.is_empty() && !analysis.state().capture.coverage.has_requests {
-        entries.push(NotRead {
-            reason: NotReadReason::Undecoded,
-            text: "The capture has no Kafka requests".to_owned().into(),
-            remedy: "Check the capture filter and the port. If connections fail, the report of this capture says why"
-                .to_owned(),
-            count: 1,
-        });
+        entries.push(describe_once(
+            NotReadReason::Undecoded,
+            "The capture has no Kafka requests",
+            "Check the capture filter and the port. If connections fail, the report of this capture says why",
+        ));
     }
     entries
 }
 
 /// The entry for an output while the analysis is off. `effect` says what the output lacks.
 pub fn describe_analysis_off(effect: &str) -> NotRead {
-    NotRead {
-        reason: NotReadReason::AnalysisOff,
-        text: format!("The preference kraft.analyze or the protocol KRaft is turned off, so {effect}").into(),
-        remedy: "See Edit > Preferences > Protocols > KRaft (-o kraft.analyze:TRUE), and Analyze > Enabled Protocols (--enable-protocol kraft)".to_owned(),
-        count: 1,
-    }
+    describe_once(
+        NotReadReason::AnalysisOff,
+        &format!("The preference kraft.analyze or the protocol KRaft is turned off, so {effect}"),
+        "See Edit > Preferences > Protocols > KRaft (-o kraft.analyze:TRUE), and Analyze > Enabled Protocols (--enable-protocol kraft)",
+    )
 }
 
 /// What an output loses when tshark resets its session.
@@ -107,43 +104,50 @@ pub fn describe_session_resets(loss: ResetLoss, state: &State) -> Option<NotRead
     })
 }
 
-/// Messages or batches that could not be read for one reason.
-pub struct CountedItems {
-    /// Their number and the frame of the first one; `None` if there are none.
-    pub count_and_frame: Option<(u64, u32)>,
-    /// The singular as it starts a sentence, and the plural: `["A message", "messages"]`.
-    pub nouns: [&'static str; 2],
+/// The nouns for [`describe_undecoded`] if the items are messages.
+pub const MESSAGES: [&str; 2] = ["A message", "messages"];
+
+/// The entry for a number of items that could not be decoded, and the frame of the first one; `None` if there are none.
+/// `one` is their singular as it starts a sentence, and `many` their plural. `predicate` must fit both.
+pub fn describe_undecoded(
+    count_and_frame: Option<(u64, u32)>,
+    [one, many]: [&str; 2],
+    predicate: &str,
+    remedy: &str,
+) -> Option<NotRead> {
+    let (count, frame) = count_and_frame?;
+    let text = match count {
+        1 => format!("{one} in frame {frame} {predicate}"),
+        _ => format!("{count} {many}, the first one in frame {frame}, {predicate}"),
+    };
+    Some(NotRead {
+        reason: NotReadReason::Undecoded,
+        text: text.into(),
+        remedy: remedy.to_owned(),
+        count,
+    })
 }
 
-impl CountedItems {
-    /// The entry for the items; `None` if there are none. `predicate` must fit both the singular and the plural.
-    pub fn describe(&self, reason: NotReadReason, predicate: &str, remedy: &str) -> Option<NotRead> {
-        let (count, frame) = self.count_and_frame?;
-        let [one, many] = self.nouns;
-        let text = match count {
-            1 => format!("{one} in frame {frame} {predicate}"),
-            _ => format!("{count} {many}, the first one in frame {frame}, {predicate}"),
-        };
-        Some(NotRead {
-            reason,
-            text: text.into(),
-            remedy: remedy.to_owned(),
-            count,
-        })
+/// An entry for a single occurrence, whose text has no names to mask.
+pub fn describe_once(reason: NotReadReason, text: &str, remedy: &str) -> NotRead {
+    NotRead {
+        reason,
+        text: text.to_owned().into(),
+        remedy: remedy.to_owned(),
+        count: 1,
     }
 }
 
 /// The entry for a number of messages that exceed their limits, and the frame of the first one; `None` if there are none.
 pub fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -> Option<NotRead> {
-    let messages = CountedItems {
+    let mut entry = describe_undecoded(
         count_and_frame,
-        nouns: ["A message", "messages"],
-    };
-    messages.describe(
-        NotReadReason::Limit,
+        MESSAGES,
         "exceeded the limits of decompression or decoding, so some records or fields were not read",
         "Read the records on the broker, with kafka-dump-log.sh. For the limits, see docs/performance.md",
-    )
+    )?;
+    entry.reason = NotReadReason::Limit;
+    Some(entry)
 }
 
 /// The entry for the topic ids that a selection of topics by name has skipped; `None` if there are none.
@@ -455,12 +459,7 @@ impl NotReadList<'_> {
     }
 
     fn add_doubtful_messages(&mut self, count: u64, first: UnreadExample) {
-        let messages = CountedItems {
-            count_and_frame: first.frame.map(|frame| (count, frame)),
-            nouns: ["A message", "messages"],
-        };
-        self.entries.extend(messages.describe(
-            NotReadReason::Undecoded,
+        self.entries.extend(describe_undecoded(first.frame.map(|frame| (count, frame)), MESSAGES,
             "could not be read as valid Kafka. The capture lacks a part of the connection, so the sender may not be at fault",
             "Start the capture before the client connects, and use no snap length",
         ));

@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use kraft_report::not_read::describe_once;
 use kraft_report::{NotRead, NotReadReason};
 use signal_hook::{consts, flag};
 
@@ -95,14 +96,11 @@ pub(crate) fn has_unread_input() -> bool {
 
 /// The entry for the input that is left if [`has_unread_input`] holds.
 pub(crate) fn describe_interruption() -> NotRead {
-    NotRead {
-        reason: NotReadReason::Limit,
-        text: "Ctrl+C stopped the analysis before the end of the capture"
-            .to_owned()
-            .into(),
-        remedy: String::new(),
-        count: 1,
-    }
+    describe_once(
+        NotReadReason::Limit,
+        "Ctrl+C stopped the analysis before the end of the capture",
+        "",
+    )
 }
 
 /// A pipe that a thread reads. A read fails with [`ErrorKind::WouldBlock`] if nothing arrives within [`READ_TIMEOUT`].

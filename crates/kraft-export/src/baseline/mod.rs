@@ -23,8 +23,8 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{Direction, Name, NameKind, PduId};
 use kraft_protocol::views::{Body, BrokerRegistrationRequest, OffsetFetchRequest, View};
-use kraft_report::not_read::describe_oversized_messages;
-use kraft_report::{ClientFilter, CountedItems, NotRead, NotReadReason};
+use kraft_report::not_read::{describe_once, describe_oversized_messages, describe_undecoded};
+use kraft_report::{ClientFilter, NotRead, NotReadReason};
 use kraft_state::facts::group::{is_member_api, protocol_of};
 use kraft_state::facts::offsets::committed_offsets;
 use kraft_state::facts::{
@@ -436,7 +436,8 @@ impl BaselineBuilder {
         }
         not_read.extend(self.not_read(state));
         if lines.is_empty() && not_read.is_empty() && self.options.clients.is_empty() {
-            not_read.push(incomplete(
+            not_read.push(describe_once(
+                NotReadReason::Undecoded,
                 "The capture has no identified client, and no registration of a broker",
                 "Start the capture before the programs",
             ));
@@ -448,42 +449,29 @@ impl BaselineBuilder {
     }
 
     fn not_read(&self, state: &State) -> Vec<NotRead> {
-        let damaged = CountedItems {
-            count_and_frame: self.damaged,
-            nouns: ["A request", "requests"],
-        };
-        let mut entries = Vec::from_iter(damaged.describe(
-            NotReadReason::Undecoded,
+        let mut entries = Vec::from_iter(describe_undecoded(
+            self.damaged,
+            ["A request", "requests"],
             "could not be decoded completely, so lines may be missing",
             "To see why, look at that frame with kraftshark messages",
         ));
         entries.extend(describe_oversized_messages(self.oversized));
         let mut topics = self.behaviors.keys().filter_map(|(_, behavior)| behavior.topic());
         if topics.any(|topic| name_of_topic(topic, state).is_none()) {
-            entries.push(incomplete(
+            entries.push(describe_once(
+                NotReadReason::Undecoded,
                 "The capture has only the ids of some topics, not their names",
                 "Start the capture before the programs",
             ));
         }
         if self.is_overflowing || self.starts.has_evicted() {
-            entries.push(NotRead {
-                reason: NotReadReason::Limit,
-                ..incomplete(
-                    "The programs use more names than can be kept",
-                    "Capture one test at a time",
-                )
-            });
+            entries.push(describe_once(
+                NotReadReason::Limit,
+                "The programs use more names than can be kept",
+                "Capture one test at a time",
+            ));
         }
         entries
-    }
-}
-
-fn incomplete(text: &str, remedy: &str) -> NotRead {
-    NotRead {
-        reason: NotReadReason::Undecoded,
-        text: text.to_owned().into(),
-        remedy: remedy.to_owned(),
-        count: 1,
     }
 }
 

@@ -7,7 +7,8 @@ use hashlink::LinkedHashMap;
 use kraft_protocol::decode::avro::{AvroDatum, AvroDecoder, AvroProblem};
 use kraft_protocol::decode::schema_registry::is_internal_topic;
 use kraft_protocol::object_tree::Value;
-use kraft_report::{CountedItems, NotRead, NotReadReason};
+use kraft_report::NotRead;
+use kraft_report::not_read::describe_undecoded;
 use kraft_state::count_with_example;
 use serde::ser::{SerializeMap, Serializer};
 
@@ -84,19 +85,19 @@ impl AvroExport {
 
     /// An entry for each cause for which keys or values are not decoded.
     pub(super) fn describe(&self) -> Vec<NotRead> {
-        let describe = |count_and_frame, predicate: &str, remedy: &str| {
-            let items = CountedItems {
-                count_and_frame,
-                nouns: ["A key or value", "keys or values"],
-            };
-            items.describe(NotReadReason::Undecoded, predicate, remedy)
-        };
+        let nouns = ["A key or value", "keys or values"];
         let mut entries = Vec::new();
         for (problem, &count_and_frame) in &self.problems {
-            entries.extend(describe(count_and_frame, "could not be decoded", &problem.to_string()));
+            entries.extend(describe_undecoded(
+                count_and_frame,
+                nouns,
+                "could not be decoded",
+                &problem.to_string(),
+            ));
         }
-        entries.extend(describe(
+        entries.extend(describe_undecoded(
             self.others,
+            nouns,
             "could not be decoded as Avro for other reasons",
             "Solve the problems above, or select fewer topics",
         ));

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use kraft_protocol::decode::records::BatchError;
 use kraft_protocol::util::Name;
-use kraft_report::not_read::describe_oversized_messages;
-use kraft_report::{CountedItems, NotRead, NotReadReason};
+use kraft_report::NotRead;
+use kraft_report::not_read::{MESSAGES, describe_oversized_messages, describe_undecoded};
 use kraft_state::{State, count_with_example};
 
 use super::transfer::{RecordFilter, Transfer};
@@ -38,22 +38,19 @@ impl UnreadRecords {
     /// An entry for each kind of thing that is missing.
     pub(super) fn describe(&self, filter: &RecordFilter, state: &State) -> Vec<NotRead> {
         const OPEN_FRAME: &str = "Open that frame in Wireshark to see why";
-        let messages = CountedItems {
-            count_and_frame: self.messages,
-            nouns: ["A message", "messages"],
-        };
-        let malformed_batches = CountedItems {
-            count_and_frame: self.malformed_batches,
-            nouns: ["A record batch", "record batches"],
-        };
-        let reason = NotReadReason::Undecoded;
         let entries = [
-            messages.describe(
-                reason,
+            describe_undecoded(
+                self.messages,
+                MESSAGES,
                 "could not be decoded completely, so records may be missing",
                 OPEN_FRAME,
             ),
-            malformed_batches.describe(reason, "could not be decoded, so records are missing", OPEN_FRAME),
+            describe_undecoded(
+                self.malformed_batches,
+                ["A record batch", "record batches"],
+                "could not be decoded, so records are missing",
+                OPEN_FRAME,
+            ),
             describe_oversized_messages(self.oversized_messages),
             filter.topics.describe_skipped(&self.skipped_ids, state.topic_names()),
         ];

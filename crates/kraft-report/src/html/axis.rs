@@ -19,7 +19,8 @@ const MAX_TICK_PERCENT: f64 = 94.0;
 pub(super) struct TimeAxis {
     start: Timestamp,
     duration: TimeDelta,
-    capture_end: Timestamp,
+    /// The time of the last frame. The axis goes on to the end of the last interval.
+    pub(super) capture_end: Timestamp,
 }
 
 /// A labeled mark on the time axis.
@@ -45,11 +46,6 @@ impl TimeAxis {
             duration,
             capture_end: report.capture.end?,
         })
-    }
-
-    /// The time of the last frame. The axis goes on to the end of the last interval.
-    pub(super) fn capture_end(&self) -> Timestamp {
-        self.capture_end
     }
 
     /// The position of a time, from 0 to 100.

@@ -5,7 +5,6 @@ use maud::{Markup, html};
 
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
-use crate::Report;
 use crate::entry::EvidenceItem;
 use crate::text::entry::Label;
 use crate::text::lines::TimeFormat;
@@ -16,60 +15,18 @@ const EXPANDED_ENTRIES: usize = 5;
 /// The number of entries whose sequence diagram is expanded at first.
 const EXPANDED_DIAGRAMS: usize = 3;
 
-/// The kind of the entries in a list, which determines how they look.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ListKind {
-    Problems,
-    Warnings,
-    Resolved,
-    Notes,
-}
-
-impl ListKind {
-    /// The CSS class with the color.
-    pub(super) const fn class(self) -> &'static str {
-        match self {
-            ListKind::Problems => "error",
-            ListKind::Warnings => "warning",
-            ListKind::Resolved => "resolved",
-            ListKind::Notes => "note",
-        }
-    }
-}
-
-/// A list of entries with its kind.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct StyledList<'a> {
-    pub(super) list: EntryList<'a>,
-    /// The kind of its entries.
-    pub(super) kind: ListKind,
-}
-
-/// The problems, the warnings, the resolved problems and the notes.
-pub(super) fn lists(report: &Report) -> [StyledList<'_>; 4] {
-    let [problems, warnings, resolved, notes] = report.lists();
-    let styled = |list, kind| StyledList { list, kind };
-    [
-        styled(problems, ListKind::Problems),
-        styled(warnings, ListKind::Warnings),
-        styled(resolved, ListKind::Resolved),
-        styled(notes, ListKind::Notes),
-    ]
-}
-
 /// The section for a list of entries; `None` if the list is empty.
-pub(super) fn section(styled: StyledList, time_format: TimeFormat, limits: PageLimits) -> Option<PageSection> {
-    let list = styled.list;
+pub(super) fn section(list: EntryList, time_format: TimeFormat, limits: PageLimits) -> Option<PageSection> {
     if list.entries.is_empty() {
         return None;
     }
     let shown = list.entries.len().min(limits.entries);
     let body = html! {
-        @for index in 0..shown.min(EXPANDED_ENTRIES) { (entry(styled, index, time_format, limits)) }
+        @for index in 0..shown.min(EXPANDED_ENTRIES) { (entry(list, index, time_format, limits)) }
         @if shown > EXPANDED_ENTRIES {
             details {
                 summary.cause { (shown - EXPANDED_ENTRIES) " more" }
-                @for index in EXPANDED_ENTRIES..shown { (entry(styled, index, time_format, limits)) }
+                @for index in EXPANDED_ENTRIES..shown { (entry(list, index, time_format, limits)) }
             }
         }
         (omitted_note((list.entries.len() - shown) as u64, list.singular))
@@ -85,17 +42,15 @@ pub(super) fn anchor(list: EntryList, index: usize) -> String {
     list.name_of(index).to_lowercase().replace(' ', "-")
 }
 
-fn entry(styled: StyledList, index: usize, time_format: TimeFormat, limits: PageLimits) -> Markup {
-    let StyledList { list, kind } = styled;
+fn entry(list: EntryList, index: usize, time_format: TimeFormat, limits: PageLimits) -> Markup {
     let entry = &list.entries[index];
-    let is_unresolved = matches!(kind, ListKind::Problems | ListKind::Warnings);
     let certainty = match entry.certainty {
         Certainty::Proven => "proven",
         Certainty::Likely => "likely",
         Certainty::Symptom => "cause unknown",
     };
     html! {
-        article id=(anchor(list, index)) class=(kind.class()) {
+        article id=(anchor(list, index)) class=(list.class) {
             h3 {
                 (list.name_of(index)) " "
                 span.tag.status { (entry.state) } " "
@@ -113,7 +68,7 @@ fn entry(styled: StyledList, index: usize, time_format: TimeFormat, limits: Page
                 }
             }
             @if !entry.proof.is_empty() {
-                details open[index < EXPANDED_DIAGRAMS && is_unresolved] {
+                details open[index < EXPANDED_DIAGRAMS && list.is_alarm] {
                     summary { "Evidence" }
                     (sequence_diagram(&entry.proof, time_format, limits))
                 }

@@ -7,11 +7,12 @@ use kraft_protocol::util::{OrderBy, Timestamp};
 use maud::{Markup, html};
 
 use super::axis::TimeAxis;
-use super::entries::{StyledList, anchor, lists};
+use super::entries::anchor;
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
 use crate::Report;
 use crate::text::lines::pluralize;
+use crate::text::report::EntryList;
 use crate::timeline::{Lane, LaneSegment, LaneState};
 
 /// The number of lanes of nodes and groups that are expanded at first.
@@ -60,10 +61,10 @@ const fn style_of(state: LaneState) -> StateStyle {
 
 /// The section with the lanes; `None` if there is nothing to draw.
 pub(super) fn section(report: &Report, axis: &TimeAxis, limits: PageLimits) -> Option<PageSection> {
-    let [problems, warnings, resolved, _] = lists(report);
+    let [problems, warnings, resolved, _] = report.lists();
     let lists = [problems, warnings, resolved];
     let lanes = &report.timeline.lanes;
-    if lanes.is_empty() && lists.iter().all(|styled| styled.list.entries.is_empty()) {
+    if lanes.is_empty() && lists.iter().all(|list| list.entries.is_empty()) {
         return None;
     }
 
@@ -101,13 +102,13 @@ fn split_for_folding(lanes: &[Lane]) -> (Vec<&Lane>, Vec<&Lane>) {
     (expanded, folded)
 }
 
-fn legend(lanes: &[Lane], lists: [StyledList; 3]) -> Markup {
+fn legend(lanes: &[Lane], lists: [EntryList; 3]) -> Markup {
     let segments = lanes.iter().flat_map(|lane| &lane.phases);
     let states: BTreeSet<LaneState> = segments.map(|segment| segment.state).collect();
     html! {
         p.legend {
-            @for StyledList { list, kind } in lists {
-                @if !list.entries.is_empty() { span { i.key.(kind.class()) {} (list.singular) } }
+            @for list in lists {
+                @if !list.entries.is_empty() { span { i.key.(list.class) {} (list.singular) } }
             }
             @for style in states.into_iter().map(style_of) {
                 span { i class=(style.color) {} (style.label) }
@@ -132,27 +133,25 @@ fn ruler(axis: &TimeAxis) -> Markup {
 }
 
 /// A lane for each of the first problems in a list.
-fn problem_lanes(problems: StyledList, axis: &TimeAxis, limits: PageLimits) -> Markup {
-    let list = problems.list;
+fn problem_lanes(list: EntryList, axis: &TimeAxis, limits: PageLimits) -> Markup {
     let count = MAX_PROBLEM_LANES.min(limits.entries);
     html! {
         @for (index, entry) in list.entries.iter().enumerate().take(count) {
             .lane {
                 a href={ "#" (anchor(list, index)) } { (list.name_of(index)) }
-                .track { (stripe(problems, index, axis, &limits.truncate(&entry.text))) }
+                .track { (stripe(list, index, axis, &limits.truncate(&entry.text))) }
             }
         }
     }
 }
 
 /// A bar over the duration of a problem, which links to its entry.
-fn stripe(problems: StyledList, index: usize, axis: &TimeAxis, text: &str) -> Markup {
-    let StyledList { list, kind } = problems;
+fn stripe(list: EntryList, index: usize, axis: &TimeAxis, text: &str) -> Markup {
     html! {
         @if let Some(entry) = list.entries.get(index) {
             // An open problem lasts until the end of the capture, however long ago it last occurred.
-            @let end = if entry.ongoing { axis.capture_end() } else { entry.last_time };
-            a.stripe.(kind.class()) href={ "#" (anchor(list, index)) } title=(list.name_of(index))
+            @let end = if entry.ongoing { axis.capture_end } else { entry.last_time };
+            a.stripe.(list.class) href={ "#" (anchor(list, index)) } title=(list.name_of(index))
                 style=(extent_css(entry.first_time, end, axis)) { (text) }
         }
     }
@@ -166,12 +165,7 @@ fn extent_css(start: Timestamp, end: Timestamp, axis: &TimeAxis) -> String {
 }
 
 /// The lane of a controller, broker or group, with the stripes of its problems below.
-fn state_lane(
-    lane: &Lane,
-    [problems, warnings, resolved]: [StyledList; 3],
-    axis: &TimeAxis,
-    limits: PageLimits,
-) -> Markup {
+fn state_lane(lane: &Lane, lists: [EntryList; 3], axis: &TimeAxis, limits: PageLimits) -> Markup {
     let width = |segment: &LaneSegment| axis.percent(segment.end) - axis.percent(segment.start);
     // One SVG path for each state, because a group may have hundreds of segments.
     let mut paths: BTreeMap<LaneState, String> = BTreeMap::new();
@@ -197,9 +191,9 @@ fn state_lane(
                             style=(extent_css(segment.start, segment.end, axis)) { (style.label) }
                     }
                 }
-                @for index in lane.problems.iter().take(MAX_PROBLEMS_PER_LANE) { (stripe(problems, *index, axis, "")) }
-                @for index in lane.warnings.iter().take(MAX_PROBLEMS_PER_LANE) { (stripe(warnings, *index, axis, "")) }
-                @for index in lane.resolved.iter().take(MAX_PROBLEMS_PER_LANE) { (stripe(resolved, *index, axis, "")) }
+                @for (list, indexes) in lists.into_iter().zip([&lane.problems, &lane.warnings, &lane.resolved]) {
+                    @for index in indexes.iter().take(MAX_PROBLEMS_PER_LANE) { (stripe(list, *index, axis, "")) }
+                }
             }
         }
     }

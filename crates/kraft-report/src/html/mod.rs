@@ -101,7 +101,7 @@ fn page(report: &Report, source: Option<&str>, limits: PageLimits) -> io::Result
 
 /// The sections before the tables, in order. Empty ones are left out.
 fn diagnosis_sections(report: &Report, limits: PageLimits) -> io::Result<Vec<PageSection>> {
-    let [problems, warnings, resolved, notes] = entries::lists(report);
+    let [problems, warnings, resolved, notes] = report.lists();
     let entries = |list| entries::section(list, report.time_format(), limits);
 
     let mut sections = Vec::new();

@@ -199,12 +199,6 @@ pub(crate) struct TimeFormat {
 }
 
 impl TimeFormat {
-    /// The format for the times of a capture. One that spans midnight needs dates.
-    pub(crate) fn between(start: Timestamp, end: Timestamp) -> TimeFormat {
-        let has_date = start.date_time().date() != end.date_time().date();
-        TimeFormat { has_date }
-    }
-
     /// Formats a time as `12:04:10`.
     pub(crate) fn seconds(self, time: Timestamp) -> String {
         let time = time.date_time();

@@ -15,7 +15,7 @@ use crate::events::{Event, Importance, ShownEvent, split_by_importance};
 use crate::headline::Headline;
 use crate::overview::{MAX_OVERVIEW_ROWS, OverviewSection};
 use crate::tables::clients::format_requests;
-use crate::{EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict, menu};
+use crate::{EVENTS_TABLE, NotReadReason, Report, Verdict, menu};
 
 /// The maximum number of entries in each list on a terminal.
 const MAX_ENTRIES_ON_SCREEN: usize = 10;
@@ -47,6 +47,10 @@ pub struct EntryList<'a> {
     pub(crate) singular: &'static str,
     /// The color of the entries on a terminal.
     color: TextStyle,
+    /// The CSS class with their color in HTML.
+    pub(crate) class: &'static str,
+    /// Whether the entries are problems or warnings.
+    pub(crate) is_alarm: bool,
     pub entries: &'a [Entry],
 }
 
@@ -75,7 +79,8 @@ impl Report {
         if self.narrowed_to.is_some() {
             return self.write_verbose_text(style, out);
         }
-        let mut writer = ReportWriter::brief(self, style);
+        let mut writer = ReportWriter::new(self, style);
+        writer.is_brief = true;
         writer.add_verdict(None);
         if self.has_alarms() {
             writer.add_cluster_events();
@@ -141,24 +146,32 @@ impl Report {
                 title: "Problems",
                 singular: "problem",
                 color: Red.on_default(),
+                class: "error",
+                is_alarm: true,
                 entries: &self.problems,
             },
             EntryList {
                 title: "Warnings",
                 singular: "warning",
                 color: Yellow.on_default(),
+                class: "warning",
+                is_alarm: true,
                 entries: &self.warnings,
             },
             EntryList {
                 title: "Resolved",
                 singular: "resolved problem",
                 color: BOLD,
+                class: "resolved",
+                is_alarm: false,
                 entries: &self.resolved,
             },
             EntryList {
                 title: "Notes",
                 singular: "note",
                 color: BOLD,
+                class: "note",
+                is_alarm: false,
                 entries: &self.notes,
             },
         ]
@@ -176,8 +189,7 @@ impl Report {
     fn record_counts(&self) -> String {
         use NotReadReason::{OneDirection, PacketsCut, PacketsMissing};
 
-        let is_gap = |entry: &NotRead| [PacketsMissing, PacketsCut, OneDirection].contains(&entry.reason);
-        let has_gaps = self.not_read.iter().any(is_gap);
+        let has_gaps = self.has_not_read(&[PacketsMissing, PacketsCut, OneDirection]);
         let at_least = if has_gaps { "at least " } else { "" };
         match (self.capture.records_produced, self.capture.records_consumed) {
             (None | Some(0), 0) if has_gaps => "an unknown number of records".to_owned(),
@@ -274,10 +286,12 @@ impl Report {
 
     /// The format for the times in this report.
     pub(crate) fn time_format(&self) -> TimeFormat {
-        TimeFormat::between(
-            self.capture.start.unwrap_or_default(),
-            self.capture.end.unwrap_or_default(),
-        )
+        let start = self.capture.start.unwrap_or_default().date_time();
+        let end = self.capture.end.unwrap_or_default().date_time();
+        // A capture that spans midnight needs dates.
+        TimeFormat {
+            has_date: start.date() != end.date(),
+        }
     }
 }
 
@@ -311,13 +325,6 @@ impl<'a> ReportWriter<'a> {
             frontend: Frontend::CommandLine,
             selected: None,
             is_brief: false,
-        }
-    }
-
-    fn brief(report: &'a Report, style: Style) -> ReportWriter<'a> {
-        ReportWriter {
-            is_brief: true,
-            ..ReportWriter::new(report, style)
         }
     }
 

@@ -11,7 +11,7 @@ use super::report::add_not_read;
 use crate::excerpt::Excerpt;
 use crate::rows::{TableSection, omitted_rows_text};
 use crate::tables::{TABLES, layouts};
-use crate::{EVENTS_TABLE, Report};
+use crate::{EVENTS_TABLE, NotReadReason, Report};
 
 /// The name that stands for all tables.
 const ALL: &str = "all";
@@ -127,9 +127,10 @@ impl Report {
     }
 
     fn add_title(&self, name: &str, title: &str, is_empty: bool, lines: &mut Lines) {
+        let is_analysis_off = self.has_not_read(&[NotReadReason::AnalysisOff]);
         let line = match (is_empty, &self.narrowed_to) {
             (false, _) => title.to_owned(),
-            (true, _) if self.is_analysis_off() || self.omitted_rows_of(name) > 0 => format!("{title}: unknown"),
+            (true, _) if is_analysis_off || self.omitted_rows_of(name) > 0 => format!("{title}: unknown"),
             (true, _) if !self.not_read.is_empty() => format!("{title}: none in the traffic that could be read"),
             (true, None) => format!("{title}: none in this capture"),
             (true, Some(names)) => format!("{title}: none for {names}"),

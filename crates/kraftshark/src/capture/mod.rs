@@ -13,6 +13,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 
+use kraft_report::not_read::describe_once;
 use kraft_report::{NotRead, NotReadReason, Report};
 use nix::sys::signal::Signal;
 
@@ -91,12 +92,11 @@ pub(crate) fn run(arguments: &CaptureArguments) -> io::Result<Outcome> {
 }
 
 fn describe_early_end(error: &io::Error) -> NotRead {
-    NotRead {
-        reason: NotReadReason::PacketsMissing,
-        text: format!("The capture lacks the end of the run: {error}").into(),
-        remedy: "Check the network interfaces and the free disk space, and capture again".to_owned(),
-        count: 1,
-    }
+    describe_once(
+        NotReadReason::PacketsMissing,
+        &format!("The capture lacks the end of the run: {error}"),
+        "Check the network interfaces and the free disk space, and capture again",
+    )
 }
 
 /// Says how the program has ended, unless it has succeeded.
