@@ -12,7 +12,7 @@ use kraft_protocol::util::Timestamp;
 
 use super::file::{CaptureFile, SecretsHandler};
 use super::packet::Packet;
-use super::ring::{FileStart, RingGap, RingWatcher};
+use super::ring::{FileStart, RingWatcher};
 
 /// Where a capture comes from.
 pub(crate) enum CaptureSource<'a> {
@@ -96,7 +96,7 @@ pub(crate) struct MergedCaptures<'a> {
     pub(crate) size: Option<u64>,
     /// The files that could not be read to their end.
     pub(crate) damaged_files: Vec<DamagedFile>,
-    ring: RingWatcher,
+    pub(crate) ring: RingWatcher,
 }
 
 impl<'a> MergedCaptures<'a> {
@@ -187,11 +187,6 @@ impl<'a> MergedCaptures<'a> {
         };
         let follows_gap = self.ring.on_packet(packet.time, start);
         MergedPacket { packet, follows_gap }
-    }
-
-    /// The times between two files that no file covers.
-    pub(crate) fn gaps(&self) -> &[RingGap] {
-        &self.ring.gaps
     }
 
     /// Removes the next deferred file if it starts before `time`. Without a time, it is always removed.

@@ -129,8 +129,9 @@ impl<O: PduObserver> Pipeline<'_, O> {
     /// Describes the damaged and the missing files, and the packets that were skipped.
     fn unread_packets(&self) -> Vec<NotRead> {
         let mut entries: Vec<NotRead> = self.captures.damaged_files.iter().map(describe_damaged_file).collect();
-        if let [first, ..] = self.captures.gaps() {
-            entries.push(describe_gaps(first, self.captures.gaps().len()));
+        let gaps = &self.captures.ring.gaps;
+        if let Some(first) = gaps.first() {
+            entries.push(describe_gaps(first, gaps.len()));
         }
         add_skipped_packets(self.processor.parser.skipped, &mut entries);
         entries

@@ -280,9 +280,7 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// Fails in the same cases as [`report`]. The error message names the capture.
     pub fn report(self) -> io::Result<Report> {
-        let mut reader = self.start()?;
-        while reader.step() != ReadStep::End {}
-        Ok(reader.report())
+        self.narrowed_report(&Narrowing::default())
     }
 
     /// Like [`report`](Reader::report), but only with the entries, rows and events of some clients, groups or topics.

@@ -5,7 +5,7 @@ use kraft_diagnosis::{Component, ComponentKind, Diagnosis, JudgedEpisode, Status
 use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{Endpoint, Name};
 use kraft_state::facts::{ClientKey, TopicPartition};
-use kraft_state::{NodeId, ReaderId, State};
+use kraft_state::{NodeId, State};
 use smallvec::SmallVec;
 
 /// The words of the *Status* column, which are those for the sections of the report, from worst to best.
@@ -112,15 +112,10 @@ fn owners(problem: &JudgedEpisode, state: &State) -> SmallVec<[RowOwner; 8]> {
     match problem.component {
         Component::Endpoint { server, .. } | Component::Server(server) => owners.push(RowOwner::Server(server)),
         Component::Partition(target) => owners.push(RowOwner::Topic(target.topic)),
-        Component::Group(group) | Component::Reader(ReaderId::ShareGroup(group), _) => {
-            owners.push(RowOwner::Group(group));
-        }
-        Component::GroupPartition(group, target) => {
-            owners.push(RowOwner::Group(group));
-            owners.push(RowOwner::GroupPartition(group, target));
-        }
+        Component::GroupPartition(group, target) => owners.push(RowOwner::GroupPartition(group, target)),
         _ => {}
     }
+    owners.extend(problem.component.group().map(RowOwner::Group));
 
     for client in problem.headline.affected().filter_map(Component::client) {
         owners.push(RowOwner::Client(client));

@@ -103,15 +103,15 @@ impl Labels {
     }
 
     pub(crate) fn of_component(component: Component, state: &State) -> Labels {
-        let labels = match component {
-            _ if is_of_cluster(component) => return Labels::default(),
-            Component::Group(group) | Component::GroupPartition(group, _) => Labels::group(group),
-            Component::Reader(reader, _) => Labels::reader(reader),
-            _ => component.client().map(Labels::client).unwrap_or_default(),
-        };
-        match component.target() {
-            Some(target) => labels.with_topic(target.topic, state),
-            None => labels,
+        if is_of_cluster(component) {
+            return Labels::default();
+        }
+        Labels {
+            client: component.client(),
+            group: component.group(),
+            topic: component
+                .target()
+                .map(|target| state.names.resolve_placeholder(target.topic)),
         }
     }
 

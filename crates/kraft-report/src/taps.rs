@@ -121,11 +121,6 @@ impl Tap {
         }
     }
 
-    /// Adds a frame that has passed the filter and has findings about its connection.
-    pub(crate) fn add_frame(&mut self, frame: u32) {
-        self.selection.add_frame(frame);
-    }
-
     /// Builds the report for the PDUs so far. Without `evidence`, its entries have no proof.
     pub fn report(&mut self, analysis: &Analysis, evidence: Option<&mut EvidenceLog>) -> Report {
         self.report_on(&Scope::default(), analysis, evidence)
@@ -249,7 +244,7 @@ impl Taps {
             }
         }
         if !analysis.engine().log.items_in(frame).is_empty() || analysis.engine().has_failure_in(frame) {
-            tap.add_frame(frame);
+            tap.selection.add_frame(frame);
         }
     }
 

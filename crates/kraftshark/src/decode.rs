@@ -9,6 +9,7 @@ use kraft_capture::Decoder;
 use kraft_export::{Decoded, Validity};
 
 use crate::arguments::DecodeArguments;
+use crate::export::Output;
 use crate::files::is_stdin;
 use crate::hex::{self, MAX_INPUT_BYTES};
 use crate::messages::{open, print_message};
@@ -35,7 +36,7 @@ pub(crate) fn run(arguments: &DecodeArguments) -> io::Result<ExitCode> {
 
     if let Err(error) = print(&decoded, arguments.json) {
         if error.kind() != ErrorKind::BrokenPipe {
-            return Err(io::Error::other(format!("The output cannot be written: {error}")));
+            return Err(error);
         }
     }
     Ok(match decoded.validity {
@@ -60,7 +61,7 @@ fn configure_decoder(arguments: &DecodeArguments) -> io::Result<Decoder> {
 }
 
 fn print(decoded: &Decoded, as_json: bool) -> io::Result<()> {
-    let mut out = BufWriter::new(io::stdout().lock());
+    let mut out = BufWriter::new(Output);
     if as_json {
         decoded.write_json(&mut out)?;
     } else {
