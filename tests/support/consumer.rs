@@ -248,6 +248,13 @@ impl<'t> Consumer<'t> {
         self
     }
 
+    /// Goes on with a new connection, as after a restart.
+    pub fn reconnect(&mut self) -> &mut Self {
+        self.close(Side::A);
+        self.connection = self.scenario.connect(HOST_1);
+        self
+    }
+
     /// Waits for `seconds`, then sends a heartbeat.
     pub fn heartbeat_after(&mut self, seconds: i64) -> &mut Self {
         self.scenario.pause(seconds * 1000);

@@ -67,7 +67,8 @@ pub fn describe_analysis_off(effect: &str) -> NotRead {
     describe_once(
         NotReadReason::AnalysisOff,
         &format!("The preference kraft.analyze or the protocol KRaft is turned off, so {effect}"),
-        "See Edit > Preferences > Protocols > KRaft (-o kraft.analyze:TRUE), and Analyze > Enabled Protocols (--enable-protocol kraft)",
+        "See Edit > Preferences > Protocols > KRaft (-o kraft.analyze:TRUE), and Analyze > Enabled Protocols \
+         (--enable-protocol kraft)",
     )
 }
 

@@ -1,7 +1,7 @@
 //! The causes for a server that refuses connections, or does not respond to the SYN.
 
 use kraft_net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
-use kraft_net::{LOSS_TIMEOUT, TcpEvent};
+use kraft_net::{LOSS_TIMEOUT, TcpEvent, TlsSession};
 use kraft_protocol::util::{Endpoint, Timestamp, is_loopback};
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS};
 use kraft_state::{AdvertisedBroker, BootstrapContact, Occurrences, ServerKind, is_ipv6};
@@ -350,7 +350,9 @@ fn encrypted_contact(context: &EventContext) -> Option<BootstrapContact> {
         || state.capture.ports.is_tls_only_port(server.port)
         || resembles_default_port(server.port);
     let may_be_broker = has_same_port || (has_broker_port && !context.has_controller_port());
-    if context.known_server().is_kafka || !may_be_broker {
+    // A session ticket advertises nothing.
+    let session = state.connection(contact.connection).undecrypted();
+    if context.known_server().is_kafka || !may_be_broker || session.is_some_and(TlsSession::may_be_ticket) {
         return None;
     }
     Some(*contact)

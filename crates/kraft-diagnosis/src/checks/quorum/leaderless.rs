@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use foldhash::HashMap;
-use kraft_protocol::util::{Endpoint, Name, Timestamp};
+use kraft_protocol::schema::messages::FETCH_REQUEST;
+use kraft_protocol::util::{Endpoint, Name};
 use kraft_state::facts::QuorumContent;
 use kraft_state::raft::lost_leader;
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, VOTER_SILENCE};
@@ -191,21 +192,16 @@ fn why_no_leader(context: &QuorumContext, lost: &LostLeader) -> Finding {
 }
 
 fn unexplained(text: &'static str) -> Finding {
-    let remedy = "Check that most voters are running, and their addresses in controller.quorum.voters or \
-        advertised.listeners. Otherwise see their logs";
+    let remedy = "Check that most voters are running, and that their host names resolve to the right addresses \
+        (controller.quorum.voters, --initial-controllers or advertised.listeners). Otherwise see their logs";
     NO_LEADER_ELECTED.says(Sentence::from(text).symptom(), remedy)
 }
 
 /// The cause if the capture has no Vote request. A controller that is no voter goes on fetching. A voter stops after a
 /// few seconds to ask for votes, which nobody sees if it cannot resolve the names of the others.
 fn why_no_election(context: &QuorumContext) -> Finding {
-    let Some(requested_at) = last_request_of_controller(context) else {
+    if self_addressed_node(context.common).is_none() && !controllers_keep_fetching(context) {
         return unexplained("No leader");
-    };
-    if context.facts.now - requested_at >= VOTER_SILENCE {
-        let cause = say!("No leader, because no Vote requests are sent: the voters' host names do not resolve");
-        let remedy = "Check the names in --initial-controllers or controller.quorum.voters, and DNS";
-        return NO_LEADER_ELECTED.says(cause.likely(), remedy);
     }
     let cause = say!(
         "No leader, {LIKELY}because the controllers know no voters: they keep fetching, and hold no election",
@@ -222,11 +218,8 @@ fn why_no_election(context: &QuorumContext) -> Finding {
     NO_LEADER_ELECTED.says(cause.likely(), remedy)
 }
 
-/// The time of the last request from a controller to itself or to another one; `None` if the capture has none.
-fn last_request_of_controller(context: &QuorumContext) -> Option<Timestamp> {
-    if self_addressed_node(context.common).is_some() {
-        return Some(context.facts.now);
-    }
+/// Whether a controller has just fetched from another one.
+fn controllers_keep_fetching(context: &QuorumContext) -> bool {
     let state = context.state;
     // Controllers on different machines are clients of each other.
     let is_up = |server: Endpoint| state.endpoints.servers.get(server).is_up;
@@ -243,9 +236,8 @@ fn last_request_of_controller(context: &QuorumContext) -> Option<Timestamp> {
     let of_peers = state
         .connections()
         .filter(|it| is_of_peers(it.endpoints[0], it.endpoints[1]) || is_of_peers(it.endpoints[1], it.endpoints[0]));
-    of_peers
-        .filter_map(|connection| Some(connection.usage.activity?.last_request_at))
-        .max()
+    let mut activities = of_peers.filter_map(|connection| connection.usage.activity);
+    activities.any(|last| last.api.0 == FETCH_REQUEST.key && context.facts.now - last.last_request_at < VOTER_SILENCE)
 }
 
 fn epoch_of(context: &QuorumContext) -> i32 {

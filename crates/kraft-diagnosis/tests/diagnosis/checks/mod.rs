@@ -11,6 +11,7 @@ mod faults;
 mod frameworks;
 mod grid;
 mod group;
+mod guesses;
 mod joining;
 mod latency;
 mod operations;

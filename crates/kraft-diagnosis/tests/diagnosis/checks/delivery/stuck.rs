@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use kraft_testing::batches::{batch, control_batch, record};
 use kraft_testing::consumer::Consumer;
-use kraft_testing::recordings::{relocated, report_of_frames, rules};
+use kraft_testing::recordings::{only_alarm, relocated, report_of_frames, rules};
 use kraft_testing::reports::report;
-use kraft_testing::scenario::Scenario;
+use kraft_testing::scenario::{HOST_1, Scenario};
 use kraft_testing::scenes::progress::{NOTHING, Produce, commit_last_records, produce_records, records, rules_after};
 
 #[test]
@@ -41,21 +42,21 @@ fn a_group_is_stuck_if_it_commits_the_same_offset_while_records_wait() {
 #[test]
 fn consumers_that_start_at_the_same_offset_again_and_again_are_stuck() {
     fn starts<'c, 't>(consumer: &'c mut Consumer<'t>, times: i64) -> &'c mut Consumer<'t> {
-        consumer.repeat(times, 2, |consumer, _| {
-            consumer.fetch_committed_offset(Some(5)).fetch(5, records(5..9), 9)
+        consumer.repeat(times, 3, |consumer, _| {
+            consumer
+                .reconnect()
+                .fetch_committed_offset(Some(5))
+                .fetch(5, records(5..9), 9)
         })
     }
     assert_eq!(rules_after(|consumer| starts(consumer, 3)), ["consumer_restart_loop"]);
     assert_eq!(rules_after(|consumer| starts(consumer, 2)), NOTHING);
     assert_eq!(rules_after(|consumer| starts(consumer, 3).commit(6)), NOTHING);
     assert_eq!(
-        rules_after(
-            |consumer| consumer.repeat(5, 2, |consumer, _| consumer.fetch_committed_offset(Some(9)).fetch(
-                9,
-                Vec::new(),
-                9
-            ))
-        ),
+        rules_after(|consumer| consumer.repeat(5, 3, |consumer, _| consumer
+            .reconnect()
+            .fetch_committed_offset(Some(9))
+            .fetch(9, Vec::new(), 9))),
         NOTHING,
         "no record waits"
     );
@@ -75,8 +76,11 @@ fn the_record_without_a_schema_and_its_producer_are_named() {
             },
         );
         let batches = batch(5, 0, &[record(0, values[0]), record(1, values[1])]);
-        Consumer::join(&mut scenario, 1).repeat(3, 2, |consumer, _| {
-            consumer.fetch_committed_offset(Some(5)).fetch(5, batches.clone(), 7)
+        Consumer::join(&mut scenario, 1).repeat(3, 3, |consumer, _| {
+            consumer
+                .reconnect()
+                .fetch_committed_offset(Some(5))
+                .fetch(5, batches.clone(), 7)
         });
         report(&scenario).problems[0].headline().text.clone()
     };
@@ -142,8 +146,11 @@ fn a_wrong_checksum_that_blocks_a_consumer_is_named() {
     let mut scenario = Scenario::new();
     let mut batches = records(5..9);
     *batches.last_mut().expect("the batch should not be empty") ^= 1;
-    Consumer::join(&mut scenario, 1).repeat(3, 2, |consumer, _| {
-        consumer.fetch_committed_offset(Some(5)).fetch(5, batches.clone(), 9)
+    Consumer::join(&mut scenario, 1).repeat(3, 3, |consumer, _| {
+        consumer
+            .reconnect()
+            .fetch_committed_offset(Some(5))
+            .fetch(5, batches.clone(), 9)
     });
     let report = report(&scenario);
     let problem = &report.problems[0];
@@ -206,4 +213,46 @@ fn a_commit_that_was_cut_is_not_missing() {
     };
     assert_eq!(rules(false), ["commits_stopped"]);
     assert_eq!(rules(true), NOTHING);
+}
+
+#[test]
+fn rebalances_and_a_quick_series_of_starts_are_no_restart_loop() {
+    fn start<'c, 't>(consumer: &'c mut Consumer<'t>) -> &'c mut Consumer<'t> {
+        consumer.fetch_committed_offset(Some(5)).fetch(5, records(5..9), 9)
+    }
+    assert_eq!(
+        rules_after(|consumer| consumer.repeat(3, 3, |consumer, _| start(consumer))),
+        NOTHING
+    );
+    assert_eq!(
+        rules_after(|consumer| consumer.repeat(3, 1, |consumer, _| start(consumer.reconnect()))),
+        NOTHING
+    );
+}
+
+/// A consumer commits the same offset for two minutes. After `rounds` of 5 s, a request to its broker stays unanswered.
+pub(super) fn stuck_with_outage(rounds: i64) -> Scenario {
+    let mut scenario = Scenario::new();
+    let mut consumer = Consumer::join(&mut scenario, 1);
+    consumer
+        .fetch(0, records(0..9), 9)
+        .repeat(rounds, 5, |consumer, _| consumer.commit(3));
+    let to_leader = consumer.scenario.connect(HOST_1);
+    consumer.scenario.request(to_leader, 7, &ListOffsetsRequest::default());
+    consumer.scenario.respond(to_leader, &ListOffsetsResponse::default());
+    consumer.scenario.request(to_leader, 7, &ListOffsetsRequest::default());
+    consumer.repeat(24 - rounds, 5, |consumer, _| consumer.commit(3));
+    scenario
+}
+
+#[test]
+fn a_stall_during_an_outage_is_its_consequence_unless_it_began_long_before() {
+    let during = report(&stuck_with_outage(0));
+    let outage = only_alarm(&during);
+    assert_eq!(
+        [&*outage.rule, &*outage.related[0].rule],
+        ["no_response", "consumer_blocked"]
+    );
+    let before = report(&stuck_with_outage(10));
+    assert_eq!(Vec::from_iter(rules(&before)), ["group_stuck", "no_response"]);
 }

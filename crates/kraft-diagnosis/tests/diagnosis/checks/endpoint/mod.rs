@@ -68,6 +68,7 @@ pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("sasl_required", "captures/faults/clients-no-sasl-kafkajs.pcap"),
     Example::capture("tls_handshake_failed", "captures/faults/tls-expired-certificate.pcap"),
     Example::capture("tls_to_plaintext_listener", "captures/faults/clients-tls-to-plaintext.pcap"),
+    Example::capture("tls_handshake_slow", "captures/faults/reverse-dns-at-broker.pcap.zst"),
     Example::capture("tls_unreadable", "captures/faults/tls-wrong-password.pcap"),
     Example::capture("transfer_incomplete", "captures/faults/small-packets-only.pcap"),
     Example::capture("unknown_host", "captures/faults/tls-advertised-name.pcap"),

@@ -29,8 +29,9 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(1),
-        text: "No leader, because no candidate wins an election. Check that most voters are running, and their \
-               addresses in controller.quorum.voters or advertised.listeners. Otherwise see their logs",
+        text: "No leader, because no candidate wins an election. Check that most voters are running, and that their \
+            host names resolve to the right addresses (controller.quorum.voters, --initial-controllers or \
+            advertised.listeners). Otherwise see their logs",
     },
     Pair {
         rule: "no_leader",
@@ -51,8 +52,9 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(2),
-        text: "No leader. Check that most voters are running, and their addresses in controller.quorum.voters or \
-               advertised.listeners. Otherwise see their logs",
+        text: "No leader. Check that most voters are running, and that their host names resolve to the right \
+            addresses (controller.quorum.voters, --initial-controllers or advertised.listeners). Otherwise see their \
+            logs",
     },
 ];
 
