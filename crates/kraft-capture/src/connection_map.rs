@@ -52,11 +52,13 @@ pub(crate) struct ConnectionMap {
     node_hosts: HashSet<Name>,
     /// The topic ids in the messages of each client, and whether a response to that client has named them.
     topic_ids: Cache<(ClientKey, TopicId), bool, MAX_TOPIC_PAIRS>,
-    /// For each topic id, a connection with a message that has the topic's name. A connection that is not in
-    /// `with_secrets` is preferred.
+    /// For each topic id, a connection with a message that has the topic's name. A connection without
+    /// secrets and records is preferred.
     namers: Cache<TopicId, u32, MAX_TOPIC_PAIRS>,
     /// The connections that may have a password, or can only be read with their TLS secrets.
     with_secrets: HashSet<u32>,
+    /// The connections on which an application produces or consumes records.
+    with_records: HashSet<u32>,
     /// The connections with a SASL token, each with its users. Only PLAIN and SCRAM tokens name a user.
     sasl_users: HashMap<u32, BTreeSet<String>>,
 }
@@ -153,20 +155,23 @@ impl ConnectionMap {
         if tapped.is_replica {
             self.nodes.insert(stream);
             self.node_hosts.insert(client.host);
+        } else if tapped.traffic.topics.iter().any(|topic| topic.bytes > 0) {
+            self.with_records.insert(stream);
         }
 
         let has_names = dissection.body.is_some_and(metadata::names_topic_ids);
         for id in topic_ids(pdu, tape) {
             *self.topic_ids.entry((client, id)) |= has_names;
             let is_first_name = state.names.topic_name(id).is_some_and(|(_, namer)| namer == tapped.id);
-            let has_secret_namer = self
-                .namers
-                .get(&id)
-                .is_some_and(|namer| self.with_secrets.contains(namer));
-            if is_first_name || (has_names && has_secret_namer) {
+            let has_private_namer = self.namers.get(&id).is_some_and(|namer| self.is_private(*namer));
+            if is_first_name || (has_names && has_private_namer) {
                 self.namers.insert(id, stream);
             }
         }
+    }
+
+    fn is_private(&self, stream: u32) -> bool {
+        self.with_secrets.contains(&stream) || self.with_records.contains(&stream)
     }
 
     /// The clients of each connection. Java authenticates without its client id, so a missing id only counts if the
@@ -267,10 +272,10 @@ impl ConnectionMap {
         streams.iter().filter_map(|stream| self.sasl_users.get(stream))
     }
 
-    /// Removes the connections that may reveal secrets, unless they are in `own`. Returns their number.
+    /// Removes the connections that may reveal secrets or records, unless they are in `own`. Returns their number.
     pub(crate) fn remove_bystanders(&self, selected: &mut StreamSet, own: &StreamSet) -> usize {
         let count = selected.len();
-        selected.retain(|stream| own.contains(stream) || !self.with_secrets.contains(stream));
+        selected.retain(|stream| own.contains(stream) || !self.is_private(*stream));
         count - selected.len()
     }
 
@@ -280,7 +285,7 @@ impl ConnectionMap {
     }
 
     /// For each topic id that the selected clients use without ever receiving its name, selects a connection that has
-    /// the name. A connection in `with_secrets` is not added, because that could expose another client's credentials.
+    /// the name. A connection that could expose another client's credentials or records is not added.
     /// Returns the number of topics that stay unnamed for this reason.
     pub(crate) fn add_topic_namers(&self, selected: &mut StreamSet) -> usize {
         let clients = self.clients_of(selected);
@@ -294,7 +299,7 @@ impl ConnectionMap {
 
         let mut unnamed = 0;
         for &namer in is_named.keys().filter_map(|id| self.namers.get(id)) {
-            if self.with_secrets.contains(&namer) && !selected.contains(&namer) {
+            if self.is_private(namer) && !selected.contains(&namer) {
                 unnamed += 1;
             } else {
                 selected.insert(namer);

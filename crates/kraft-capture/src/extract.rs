@@ -57,9 +57,9 @@ pub struct Extract {
     pub sasl_users: BTreeSet<String>,
     /// Whether a SASL exchange was written whose user is unknown, as with OAUTHBEARER and GSSAPI.
     pub has_unknown_sasl_user: bool,
-    /// The number of related connections that were left out, because they may reveal the secrets of others.
+    /// The number of related connections that were left out, because they may reveal the secrets or records of others.
     pub omitted_connections: usize,
-    /// The number of topics that only have an id, because the connections that name them may reveal such secrets.
+    /// The number of topics that only have an id, because the connections that name them were left out.
     pub unnamed_topics: usize,
     /// The report of the whole captures.
     pub source: Report,
@@ -214,7 +214,7 @@ struct StreamSelection<'a> {
     state: &'a State,
     /// The connections that help to show the target.
     streams: StreamSet,
-    /// The connections of those whom the target is about. Only these may reveal secrets.
+    /// The connections of those whom the target is about. Only these may reveal secrets and records.
     own: StreamSet,
     /// The host names that the entries mention, in lower case.
     host_names: HashSet<Vec<u8>>,
@@ -284,11 +284,16 @@ impl StreamSelection<'_> {
 
         let mut failing = self.occurrences(group);
         if map.clients_of(&failing).is_empty() {
-            // A failed connection or lookup names no client. The evidence from the same host shows who has tried.
+            // A failed connection or lookup names no client. If its host has only one, the evidence or another
+            // connection to that server shows that it has tried.
             let hosts: HashSet<_> = clients.iter().map(|client| client.host).collect();
             let mut of_hosts = StreamSet::default();
             map.add_clients(&mut of_hosts, |client| hosts.contains(&client.host));
-            failing.extend(self.evidence(entry).intersection(&of_hosts));
+            if map.clients_of(&of_hosts).len() <= hosts.len() {
+                let mut signs = self.evidence(entry);
+                signs.extend(group.members.iter().flat_map(|member| self.path(member.component)));
+                failing.extend(signs.intersection(&of_hosts));
+            }
         }
         map.add_with_siblings(&mut self.own, &failing);
         map.remove_other_users(&mut self.own, &failing);
@@ -358,21 +363,31 @@ impl StreamSelection<'_> {
         }
     }
 
+    /// The connections between a client host and a server. Other components have none.
+    fn path(&self, component: Component) -> &[u32] {
+        let Component::Endpoint { client_host, server } = component else {
+            return &[];
+        };
+        self.map
+            .path(client_host, server, &self.state.names)
+            .map_or(&[], Vec::as_slice)
+    }
+
     /// If the component is a pair of a client host and a server, adds the connections between the two. Those with a client
     /// id may belong to other applications, so they are only added `with_identified`.
     fn add_path(&mut self, component: Component, with_identified: bool) {
-        let Component::Endpoint { client_host, server } = component else {
+        let Component::Endpoint { client_host, .. } = component else {
             return;
         };
-        let Some(path) = self.map.path(client_host, server, &self.state.names) else {
-            return;
-        };
-        for &stream in path {
+        let path = self.path(component).to_vec();
+        if !path.is_empty() {
+            self.map.add_nodes_if_on(&mut self.streams, client_host);
+        }
+        for stream in path {
             if with_identified || !self.map.is_identified(stream) {
                 self.streams.insert(stream);
             }
         }
-        self.map.add_nodes_if_on(&mut self.streams, client_host);
     }
 
     /// Adds the connections between the nodes if the problem's headline mentions a node, and notes its host names.

@@ -42,7 +42,7 @@ pub struct TappedPdu {
     /// The size of the PDU in bytes.
     pub(crate) bytes: u32,
     /// The records, the group and the error in the PDU.
-    pub(crate) traffic: MessageTraffic,
+    pub traffic: MessageTraffic,
     /// Whether the PDU consists of bytes that belong to no known message.
     pub(crate) is_stray: bool,
     /// Whether the PDU was decrypted from TLS.
@@ -229,7 +229,7 @@ fn read_traffic(dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) 
             &body,
             is_complete,
             &[],
-            &RequestAppends(&[]),
+            |_| None,
             |_| None,
             &state.names,
         ));
@@ -247,7 +247,7 @@ fn read_traffic(dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) 
         &body,
         is_complete,
         dropped,
-        &RequestAppends(sent),
+        |entry| RequestAppends(sent).sent_to(entry),
         fetch_offset_of,
         &state.names,
     );

@@ -72,13 +72,13 @@ pub(crate) fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
 fn describe_secrets(extract: &Extract) {
     if let count @ 1.. = extract.omitted_connections {
         print_message(format_args!(
-            "Left out {count} of the related connections, which may reveal the passwords or TLS secrets of others."
+            "Left out {count} of the related connections, which may reveal the records, passwords or TLS secrets of others."
         ));
     }
     if let count @ 1.. = extract.unnamed_topics {
         print_message(format_args!(
             "The file lacks the names of {count} of its topics. Only other clients' connections have them, and those \
-             were left out because they may reveal a password or TLS secrets."
+             were left out because they may reveal records, a password or TLS secrets."
         ));
     }
     if let count @ 1.. = extract.connections_with_secrets {

@@ -129,3 +129,16 @@ fn the_extract_of_a_warning_has_that_warning() {
     written.warnings.clear();
     assert!(extract.differences(&written)[0].starts_with("The extract does not show this warning"));
 }
+
+#[test]
+fn a_connection_with_the_records_of_another_client_does_not_serve_to_name_topics() {
+    let follower = "broker-1-fetcher-0";
+    let (_, bytes, _) = extract(SHOP, &of_client(follower));
+    let records = Reader::new()
+        .stream("The extract", &bytes[..])
+        .allow_incomplete()
+        .records();
+    for record in records.expect("it is a capture") {
+        assert_eq!(record.client_id.as_deref(), Some(follower));
+    }
+}

@@ -21,7 +21,6 @@ use super::metadata::{TopicLayout, resolve_topic, topic_layouts};
 use super::offsets::fetched_groups;
 use super::partitions::{PartitionEntry, read_partitions};
 use super::produce::{ProducerSettings, expects_response};
-use crate::RequestAppends;
 
 /// The way in which a client uses a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,14 +121,14 @@ pub struct CountedError {
 
 impl MessageTraffic {
     /// Reads a message. `is_complete` says whether it was decoded to its end. `dropped` has the byte offsets of the
-    /// partitions whose records do not count, in ascending order. For a Produce response, `sent` has the records of
-    /// its request.
+    /// partitions whose records do not count, in ascending order. For a Produce response, `sent` returns the number of
+    /// records that its request has for a partition.
     pub fn read(
         message: &'static MessageSpec,
         view: &StructView,
         is_complete: bool,
         dropped: &[u32],
-        sent: &RequestAppends,
+        sent: impl Fn(&PartitionEntry) -> Option<u32>,
         fetch_offset_of: impl Fn(&PartitionEntry) -> Option<i64>,
         names: &NameTable,
     ) -> MessageTraffic {
@@ -169,7 +168,7 @@ impl MessageTraffic {
             traffic.named_topics.extend(counted_topic(&of_topic[0].topic, names));
             traffic
                 .topics
-                .extend(TopicTraffic::read(of_topic, usage, sent, &fetch_offset_of, names));
+                .extend(TopicTraffic::read(of_topic, usage, &sent, &fetch_offset_of, names));
         }
         if message.id == PRODUCE_REQUEST.id {
             for topic in &mut traffic.topics {
@@ -260,7 +259,7 @@ impl TopicTraffic {
     fn read(
         partitions: &[PartitionEntry],
         usage: TopicUse,
-        sent: &RequestAppends,
+        sent: impl Fn(&PartitionEntry) -> Option<u32>,
         fetch_offset_of: impl Fn(&PartitionEntry) -> Option<i64>,
         names: &NameTable,
     ) -> Option<TopicTraffic> {
@@ -280,7 +279,7 @@ impl TopicTraffic {
             batch_checksums: SmallVec::new(),
         };
         for partition in partitions {
-            let answered = sent.sent_to(partition.key()).unwrap_or(0);
+            let answered = sent(partition).unwrap_or(0);
             traffic.produced.pending -= i64::from(answered);
             if partition.has_error() {
                 traffic.errors += 1;

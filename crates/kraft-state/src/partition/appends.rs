@@ -46,8 +46,8 @@ pub struct RequestAppends<'a>(pub &'a [Append]);
 
 impl RequestAppends<'_> {
     /// The number of records that the request has sent to a partition; `None` if that is unknown.
-    pub(crate) fn sent_to(&self, partition: PartitionKey) -> Option<u32> {
-        let position = position_of(self.0, partition)?;
+    pub fn sent_to(&self, partition: &PartitionEntry) -> Option<u32> {
+        let position = position_of(self.0, partition.key())?;
         Some(self.0[position].records.unsigned_abs())
     }
 }
