@@ -182,8 +182,8 @@ fn agree(name: &str, library: &[&Value], plugin: &[&str]) -> bool {
     if library.len() != plugin.len() {
         return false;
     }
-    // A visible tree has each finding at its field, so evidence links are in a different order.
-    if name == "kraft.evidence" {
+    // A visible tree has each finding at its field, so evidence links and remedies are in a different order.
+    if name == "kraft.evidence" || name == "kraft.remedy" {
         return library
             .iter()
             .all(|value| plugin.iter().any(|shown| is_shown_as(value, shown)));

@@ -33,7 +33,7 @@ fn filter() -> String {
         .join(" || ")
 }
 
-/// Returns the frame number, evidence, expert messages and occurrences of each frame with a connection finding.
+/// Returns the frame number, evidence, expert messages, occurrences and remedy of each frame with a connection finding.
 fn finding_rows(file: &str, arguments: &[&str]) -> Vec<Vec<String>> {
     let filter = filter();
     let fields = [
@@ -41,6 +41,7 @@ fn finding_rows(file: &str, arguments: &[&str]) -> Vec<Vec<String>> {
         "kraft.evidence",
         "_ws.expert.message",
         "kraft.occurrences",
+        "kraft.remedy",
     ];
     let fields: Vec<&str> = fields.iter().flat_map(|field| ["-e", field]).collect();
     let arguments = [&["-n", "-r", file, "-Y", &filter, "-T", "fields"], arguments, &fields].concat();
@@ -82,7 +83,13 @@ fn findings_about_connections_are_the_same_in_wireshark() {
         for (row, (frame, expected)) in shown.iter().zip(&expected) {
             let evidence = expected.evidence.map_or(String::new(), |(_, frame)| frame.to_string());
             assert_eq!((&row[0], &row[1]), (&frame.to_string(), &evidence), "{file}: {row:?}");
-            assert!(row[2].ends_with(&expected.text), "{file}: {row:?}: {}", expected.text);
+            // A long remedy is only in its own lines, which tshark joins with commas.
+            let [mut text, remedy, wanted] =
+                [&row[2], &row[4], &expected.text].map(|text| text.replace([',', ' '], ""));
+            if !text.ends_with(&remedy) {
+                text = format!("{text}.{remedy}");
+            }
+            assert!(text.ends_with(&wanted), "{file}: {row:?}: {}", expected.text);
             assert_eq!(
                 row[3],
                 expected.occurrences.map_or(String::new(), |times| times.to_string()),

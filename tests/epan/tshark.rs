@@ -650,7 +650,7 @@ fn expert_statistics_have_complete_texts() {
         "{output}"
     );
     assert!(
-        output.contains(" look for a second broker with this node.id\n"),
+        output.contains(" is this a restart after a crash, or a second broker?\n"),
         "{output}"
     );
 }

@@ -89,7 +89,7 @@ fn a_client_without_an_id_is_named_by_its_host() {
         let report = report_of(9092, &[metadata_request(client_id), access_denied()]);
         assert_eq!(
             report.problems[0].headline().text,
-            "A client on 10.20.0.1 is not authorized for DESCRIBE on topic t"
+            "A client on 10.20.0.1 is not authorized for DESCRIBE on topic t, or for CREATE if it does not exist"
         );
     }
 }

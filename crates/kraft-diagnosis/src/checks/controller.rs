@@ -40,7 +40,7 @@ rules! {
     /// Fires when a controller responds with REQUEST_TIMED_OUT to a BrokerRegistration, BrokerHeartbeat, AddRaftVoter,
     /// RemoveRaftVoter or UpdateRaftVoter request. Unless the response gives another reason, the request
     /// may still take effect.
-    cause TIMED_OUT = "timed_out", Warn, Response, "Controller responds with REQUEST_TIMED_OUT", observation;
+    cause TIMED_OUT = "timed_out", Warn, Response, "Controller responds with REQUEST_TIMED_OUT", repeats_error;
     /// Fires when a controller rejects a registration, a broker heartbeat, a request of the Raft protocol or a change
     /// of the voters with an error that no more specific rule explains. REQUEST_TIMED_OUT does not count, nor does
     /// INVALID_REQUEST in a Vote response that names a leader.
@@ -214,7 +214,8 @@ fn access_denied(context: &Context, range: ByteRange) -> Finding {
         right
     );
     let remedy = say!(
-        "Give it an ACL for that. Alternatively, {how}",
+        "Only if the sender is one of your nodes or administrators, give it that ACL, which lets it change the \
+         cluster. Alternatively, {how}",
         how = super_user(context)
     );
     ACCESS_DENIED.at(range, cause, remedy)

@@ -6,9 +6,11 @@ use crate::say;
 use crate::sentence::{Sentence, measured};
 
 /// The remedy if the controllers lack metadata records that other nodes have.
-pub(super) const RESTORE_CONTROLLERS: &str = "Check whether the controllers run with their original volumes. If not, stop the brokers, and back up log.dirs and metadata.log.dir on all \
-    nodes: a broker can delete the partitions that the controllers do not know. Then restart the controllers with \
-    their original volumes, and start the brokers. Do not format a broker, because that deletes its records";
+pub(super) const RESTORE_CONTROLLERS: &str = "Check whether the controllers run with their original volumes. If not, \
+    stop the brokers, and back up log.dirs and metadata.log.dir on all nodes: a broker can delete the partitions \
+    that the controllers do not know. Then restart the controllers with their original volumes, and start the \
+    brokers. If those volumes are lost, keep the brokers stopped, and keep the backups. Do not format a broker, \
+    because that deletes its records";
 
 /// The remedy for nodes whose storage does not fit their quorum. It begins with the step to `restore` what they had.
 ///
@@ -27,14 +29,15 @@ pub(super) fn restore_or_format(
         .filter_map(|cluster| state.quorum_of(cluster)?.longest_log);
     match logs.max() {
         Some(0) => say!(
-            "{restore}. Formatting a node deletes its records, so only do the following if it has never had any: stop \
-             {which}, move its log.dirs and metadata.log.dir aside, and run kafka-storage.sh format {options}",
+            "{restore}. Formatting a node deletes its records, so only do the following if no node with its cluster \
+             id has ever had topics: stop {which}, move its log.dirs and metadata.log.dir aside, and run \
+             kafka-storage.sh format {options}",
             restore,
             which = node,
             options
         ),
         Some(offset @ 1..) => say!(
-            "{restore}. The cluster has data: a node's metadata log reaches offset {offset}. Do not format a node \
+            "{restore}. A node has data: its metadata log reaches offset {offset}. Do not format a node \
              that has data, because that deletes its records",
             restore,
             offset = measured(offset)
@@ -49,7 +52,7 @@ pub(super) fn for_wrong_cluster(clusters: impl IntoIterator<Item = ClusterKey>, 
         "Check the controller's address, and compare cluster.id in meta.properties on all nodes. If a controller or \
          broker has started without its volume, restart it with the original volume",
         "the node with the wrong id",
-        "with the --cluster-id of the other nodes",
+        "with the --cluster-id that all nodes should have",
         clusters,
         state,
     )

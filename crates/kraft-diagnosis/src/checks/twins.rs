@@ -6,9 +6,9 @@ use kraft_state::facts::RegistrationOrigin;
 use crate::{Sentence, say};
 
 /// The remedy for two nodes with one id. The capture does not tell which of them has the data.
-pub(crate) const CHANGE_ONE: &str = "Stop the node that got this id by mistake. The id must stay with the node that \
-    has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new \
-    directories; keep its old ones, which may have records";
+pub(crate) const CHANGE_ONE: &str = "Find the node that has this id's data in log.dirs. It keeps the id, even if it \
+    is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The \
+    stopped node needs its own node.id and new directories; keep its old ones, which may have records";
 
 /// The text for two brokers with one id, with their addresses if the capture tells them apart.
 pub(crate) fn same_id(id: i32, machines: Option<[Endpoint; 2]>) -> Sentence {

@@ -40,7 +40,10 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         }
     }
     out.revise(&STALLS, |stall, _| {
-        let Some(client) = stall.client() else { return true };
+        // A cause of its own is better evidence than a fault at the same time.
+        let Some(client) = stall.client().filter(|_| stall.causes.is_empty()) else {
+            return true;
+        };
         let mut of_host = faults.get(&client.host).into_iter().flatten();
         if let Some(meanwhile) = of_host.find_map(|fault| describe_fault(fault, stall, client, state)) {
             let text = say!(
@@ -55,7 +58,6 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
                 "Resolve that first, and check that the consumer catches up",
             )));
             stall.failure.citations.clear();
-            stall.causes.clear();
         }
         true
     });
@@ -73,7 +75,8 @@ fn describe_fault(fault: &Episode, stall: &Episode, client: ClientKey, state: &S
     let end = fault.extent().last.time.max(start + length);
     // A client only notices an outage at its timeout, and backs off before it connects again.
     let is_concurrent = start - stalled.first.time <= MIN_OUTAGE_TIME && stalled.last.time - end <= MIN_OUTAGE_TIME;
-    if !is_concurrent || length * 2 < stalled.length() {
+    let overlaps = start <= stalled.last.time && stalled.first.time <= end;
+    if !is_concurrent || !overlaps || length * 2 < stalled.length() {
         return None;
     }
     if *fault.failure.symptom == TRANSACTION_OPEN {

@@ -51,14 +51,13 @@ fn beside_a_problem_the_notes_and_the_overview_need_verbose_or_a_name() {
     assert!(brief.starts_with("1 problem.\n"), "{brief}");
     assert_eq!(
         brief.lines().last(),
-        Some("For 2 notes and the overview, add -v (tshark: -z kraft,report,verbose).")
+        Some("For 1 note and the overview, add -v (tshark: -z kraft,report,verbose).")
     );
     assert_eq!(
         headings(&verbose(&report)),
         [
             "Problem 1",
             "Note 1",
-            "Note 2",
             "Clients",
             "Requests by API",
             "Errors",

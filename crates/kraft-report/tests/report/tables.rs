@@ -439,8 +439,7 @@ fn the_attempts_of_a_process_are_listed_once_with_their_count() {
             ),
             "2 | 2 | 4 | Broker 1 (incarnation AQEBAQ) was rejected: DUPLICATE_BROKER_REGISTRATION (101). node.id 1 is taken. \
              After a restart or a move, wait until the old session times out (default 9 s). If the broker is still \
-             rejected then, two are running. Stop the node that got this id by mistake. The id must stay with the node \
-             that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id \
+             rejected then, two are running. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own node.id \
              and new directories; keep its old ones, which may have records",
             &format!(
                 "5 | 1 | 5 | Broker 1 requested registration, listener broker-1:9092, incarnation AgICAg, {cluster}"

@@ -130,6 +130,10 @@ fn entries_of(report: &Report) -> Vec<String> {
     for (section, listed) in listed_entries(report) {
         // The broker of the other cluster shuts down at its end, and rightly gets this note.
         for entry in listed.with_related().filter(|entry| entry.rule != "broker_shut_down") {
+            // Any readable request may be from the machine that has the loopback address, and then this note is not true.
+            if entry.rule == "port_assumed" && entry.text.contains("including 127.0.0.1:") {
+                continue;
+            }
             let [headline, text] = [entry.headline(), &entry.text].map(|text| without_addresses(text));
             let affected = entry.who.len();
             lines.push(format!(

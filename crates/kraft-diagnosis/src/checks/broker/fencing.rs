@@ -263,9 +263,9 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
     };
     let id = broker_id(context);
     let cause = match end {
-        SessionEnd::FencedInLog(_) => say!("Broker {id} was fenced, because it sent no heartbeat in time", id),
+        SessionEnd::FencedInLog(_) => say!("Broker {id} was fenced, because no heartbeat arrived in time", id),
         SessionEnd::TimedOut(_) => say!(
-            "Broker {id} was {LIKELY}fenced, because it sent no heartbeat within the session timeout ({timeout})",
+            "Broker {id} was {LIKELY}fenced, because no heartbeat arrived within the session timeout ({timeout})",
             LIKELY,
             id,
             timeout = timeout(context)

@@ -115,7 +115,7 @@ pub(super) fn on_caught_up(change: &PartitionChange, context: &Context, out: &mu
             .since(replica.occurrences.first)
             .saying(
                 text,
-                "Check that it is running, and its log for ReplicaFetcher messages",
+                "Check that it is running and reachable, and its log for ReplicaFetcher messages",
             );
         out.stall(Component::Broker(node), failure);
     }
@@ -239,7 +239,7 @@ fn out_of_sync(id: i32, absences: &Absences) -> Failure {
         .shown_by(seen.last, reason)
         .saying(
             text,
-            "Check that it is running, and its log for ReplicaFetcher messages",
+            "Check that it is running and reachable, and its log for ReplicaFetcher messages",
         )
         .lasting(Persistence::Final)
 }

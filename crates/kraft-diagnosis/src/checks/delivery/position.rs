@@ -248,7 +248,8 @@ fn read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder)
         group
     )
     .likely();
-    let remedy = "If each record should be processed once, commit offsets: check `enable.auto.commit`. With Sarama, call MarkMessage";
+    let remedy = "If each record should be processed once, commit offsets after processing. `enable.auto.commit` may \
+        commit records before that. With Sarama, call MarkMessage";
     let mut episode = out.failure(Component::GroupPartition(group, target), failure);
     episode.because(NEVER_COMMITS.says(cause, remedy).about(target))
 }

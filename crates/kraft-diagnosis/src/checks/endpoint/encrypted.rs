@@ -71,28 +71,34 @@ pub(crate) fn is_closed_at_request(context: &EventContext) -> bool {
 }
 
 /// Detects a request that a server has received and not responded to. Returns the server by name, and the least time
-/// for which the client has waited.
-pub(crate) fn unanswered_request(context: &EventContext) -> Option<(Endpoint, TimeDelta)> {
+/// for which the client has waited. A late ServerHello only counts if the server `was_silent` before it.
+pub(crate) fn unanswered_request(
+    context: &EventContext,
+    was_silent: impl Fn() -> bool,
+) -> Option<(Endpoint, TimeDelta)> {
     if context.known_server().is_kafka || awaits_ack_since(context).is_some() {
         return None;
     }
-    match unanswered_at_start(context) {
+    match unanswered_at_start(context, was_silent) {
         Some(waited) => Some((server_name(context), waited)),
         None => Some((unanswered_at_work(context)?, HANG)),
     }
 }
 
-/// How long a client has waited in vain after its first request. A broker responds to that at once.
-fn unanswered_at_start(context: &EventContext) -> Option<TimeDelta> {
+/// How long a client has waited for a late ServerHello, or in vain after its first request.
+fn unanswered_at_start(context: &EventContext, was_silent: impl Fn() -> bool) -> Option<TimeDelta> {
     let session = session(context).filter(|session| session.has_client_hello && session.responses == 0)?;
-
+    let late_hello = session.hello_latency.filter(|latency| *latency >= HANG && was_silent());
+    if *context.event == NetworkEvent::Tls(TlsEvent::Established) {
+        return late_hello;
+    }
     // This is only known if both directions were captured.
     context.closed_by_client()?.unacknowledged[context.side as usize]?;
     let is_first = session.hello_latency.is_some() && session.has_short_record;
     let waited = session
         .pending_request
         .map(|request| context.at.time - request.started_at);
-    waited.filter(|waited| is_first && *waited >= SHORTEST_CONNECT_TIMEOUT)
+    late_hello.or(waited.filter(|waited| is_first && *waited >= SHORTEST_CONNECT_TIMEOUT))
 }
 
 /// How long a client has waited for any response to its ClientHello, if that is long enough for a timeout.

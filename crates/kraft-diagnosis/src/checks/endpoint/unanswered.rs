@@ -111,7 +111,12 @@ pub(super) fn cause(context: &EventContext, streak: Occurrences) -> Option<Findi
 
 /// Checks whether an event shows that an encrypted request has had no response.
 pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
-    let Some((server, waited)) = encrypted::unanswered_request(context) else {
+    let was_silent = || {
+        let open = out.engine().open_episodes(context.endpoint(), Detail::Whole);
+        open.iter()
+            .any(|episode| *episode.failure.symptom == ENCRYPTED_UNANSWERED)
+    };
+    let Some((server, waited)) = encrypted::unanswered_request(context, was_silent) else {
         return;
     };
     let text = say!(

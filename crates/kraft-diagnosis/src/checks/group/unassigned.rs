@@ -185,7 +185,8 @@ fn unassigned_since(
     member: &GroupMember,
 ) -> Failure {
     let text = say!(
-        "Partition {target} is not assigned to any member of group {group}, so its records have not been consumed for {seconds} s",
+        "Partition {target} is not assigned to any member of group {group}, so any records in it have not been \
+         consumed for at least {seconds} s",
         target,
         group,
         seconds = Extent::Seconds

@@ -137,7 +137,8 @@ fn remedy_for_fetched(fault: Fault) -> Sentence {
             )
         }
         _ => say!(
-            "The Java client and Kafka's followers cannot get past it. If the server is Kafka, its log is damaged: check its disks, and move leadership to another replica"
+            "The Java client and Kafka's followers cannot get past it. If the server is Kafka and kafka-dump-log.sh \
+             shows the same damage in its log, check its disks, and move leadership to another in-sync replica"
         ),
     }
 }

@@ -179,8 +179,10 @@ fn why_no_leader(context: &QuorumContext, lost: &LostLeader) -> Finding {
             LIKELY
         );
         NO_LEADER_ELECTED.says(cause.likely(), "See their logs. With an authorizer, check super.users")
-    } else if has_election || !is_one_epoch {
+    } else if has_election {
         unexplained("No leader, because no candidate wins an election")
+    } else if !is_one_epoch {
+        unexplained("No leader, although the epoch has increased")
     } else {
         why_no_election(context)
     };

@@ -151,42 +151,28 @@ pub(super) fn denied(context: &Context, error: &ResponseError) -> Option<Finding
     })
 }
 
-/// Describes the missing permission, and returns the remedy with it. It only names an operation that is known.
+/// Describes the missing permission, and returns the remedy with it.
 fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static str) {
     let key = context.facts.kind.key;
-    let api = api_name(key);
-    let lacks = |rights: Rights, kind: &'static str, name: Option<Name>| {
-        let resource = match name {
-            Some(name) => say!("{kind} {name}", kind, name),
-            None => say!("its {kind}", kind),
-        };
-        match rights.iter().find(|(_, keys)| keys.contains(&key)) {
-            Some(&(right, _)) => say!("is not authorized for {right} on {resource}", right, resource),
-            None => say!("is not authorized to send {api} requests for {resource}", api, resource),
-        }
-    };
     match rejection.code {
         // Kafka denies each partition to a follower that lacks ClusterAction on the cluster (`KafkaApis.handleFetchRequest`).
         TOPIC if context.state.role_of(context.facts.client) == ClientRole::Follower => (
             say!("cannot replicate: it is not authorized for ClusterAction on the cluster"),
-            "Grant ClusterAction on the cluster to the brokers' principal. You can instead add it to super.users, \
-             but a super user bypasses all ACLs",
+            "If this is one of your brokers, grant its principal ClusterAction on the cluster, which lets it read \
+             all topics. You can instead add it to super.users, but a super user bypasses all ACLs",
         ),
         TOPIC => {
             let resource = || Some(context.name(NameKind::Topic, rejection.resource.and(rejection.name)?));
-            let lacks = lacks(TOPIC_RIGHTS, "topic", rejection.topic.or_else(resource));
-            // A Metadata request can create the topic, and gets the same error if it may not.
-            let or = if key == METADATA_REQUEST.key {
-                ", or for CREATE if it does not exist"
-            } else {
-                ""
-            };
-            (say!("{lacks}{or}", lacks, or), ADD)
+            (
+                lacks(key, TOPIC_RIGHTS, "topic", rejection.topic.or_else(resource)),
+                ADD,
+            )
         }
         GROUP => {
             let group = rejection.group.map(|group| context.name(NameKind::Group, group));
             (
                 lacks(
+                    key,
                     GROUP_RIGHTS,
                     "group",
                     group.or_else(|| context.requested_id(NameKind::Group)),
@@ -196,6 +182,7 @@ fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static 
         }
         TRANSACTION => (
             lacks(
+                key,
                 TRANSACTION_RIGHTS,
                 "transactional.id",
                 context.requested_id(NameKind::Id),
@@ -208,8 +195,37 @@ fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static 
             (say!("is not authorized for WRITE on {topic}", topic), IDEMPOTENT)
         }
         _ => (
-            say!("is not authorized to send {api} requests", api),
+            say!("is not authorized to send {api} requests", api = api_name(key)),
             "If it should have this access, add an ACL on the cluster resource",
         ),
+    }
+}
+
+/// Says what a request with this API key is denied. It only names an operation that is in `rights`.
+fn lacks(key: i16, rights: Rights, kind: &'static str, name: Option<Name>) -> Sentence {
+    let api = api_name(key);
+    // A Metadata request can create the topic, and gets the same error if it may not.
+    let or = if key == METADATA_REQUEST.key {
+        ", or for CREATE if it does not exist"
+    } else {
+        ""
+    };
+    let right = rights.iter().find(|(_, keys)| keys.contains(&key));
+    match (right, name) {
+        (Some(&(right, _)), Some(name)) => say!(
+            "is not authorized for {right} on {kind} {name}{or}",
+            right,
+            kind,
+            name,
+            or
+        ),
+        (Some(&(right, _)), None) => say!("is not authorized for {right} on its {kind}", right, kind),
+        (None, Some(name)) => say!(
+            "is not authorized to send {api} requests for {kind} {name}",
+            api,
+            kind,
+            name
+        ),
+        (None, None) => say!("is not authorized to send {api} requests for its {kind}", api, kind),
     }
 }

@@ -39,7 +39,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &accepted(7)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 did not process the BrokerRegistration request in time. It may still take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication",
+        text: "Controller [::]:9093 responded to the BrokerRegistration request with REQUEST_TIMED_OUT (7). It may \
+            still take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication",
     },
     Pair {
         rule: "not_controller",
@@ -144,7 +145,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_with_error(scenario, 7, 0),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 did not process the BrokerHeartbeat request in time. It may still take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication",
+        text: "Controller [::]:9093 responded to the BrokerHeartbeat request with REQUEST_TIMED_OUT (7). It may \
+            still take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication",
     },
     Pair {
         rule: "not_controller",
@@ -187,7 +189,7 @@ pub(super) const PAIRS: &[Pair] = &[
         text: "Controller [::]:9093 belongs to another cluster: it has the id 3iGUV1m1HTdSD1vw6s_3qA, not \
             AAAAAAAAQACAAAAAAAAAAQ. Check the controller's address, and compare cluster.id in meta.properties on all \
             nodes. If a controller or broker has started without its volume, restart it with the original volume. \
-            The cluster has data: a node's metadata log reaches offset 40. Do not format a node that has data, \
+            A node has data: its metadata log reaches offset 40. Do not format a node that has data, \
             because that deletes its records",
     },
     Pair {
@@ -204,8 +206,7 @@ pub(super) const PAIRS: &[Pair] = &[
         evidence_frame: Some(2),
         text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Check the \
             controller's address, and compare cluster.id in meta.properties on all nodes. If a controller or broker \
-            has started without its volume, restart it with the original volume. The cluster has data: a node's \
-            metadata log reaches offset 40. Do not format a node that has data, because that deletes its records",
+            has started without its volume, restart it with the original volume. A node has data: its metadata log reaches offset 40. Do not format a node that has data, because that deletes its records",
     },
     Pair {
         // A broker's listener does not look at the cluster id.
@@ -222,8 +223,7 @@ pub(super) const PAIRS: &[Pair] = &[
         evidence_frame: None,
         text: "Controller [::]:9093 belongs to another cluster: it rejects the id AAAAAAAAQACAAAAAAAAAAQ. Check the \
             controller's address, and compare cluster.id in meta.properties on all nodes. If a controller or broker \
-            has started without its volume, restart it with the original volume. The cluster has data: a node's \
-            metadata log reaches offset 40. Do not format a node that has data, because that deletes its records",
+            has started without its volume, restart it with the original volume. A node has data: its metadata log reaches offset 40. Do not format a node that has data, because that deletes its records",
     },
     Pair {
         rule: "wrong_cluster",
@@ -335,7 +335,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 did not process the AddRaftVoter request in time. It may still take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication",
+        text: "Controller [::]:9093 responded to the AddRaftVoter request with REQUEST_TIMED_OUT (7). It may still \
+            take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication",
     },
     Pair {
         rule: "quorum_not_leader",

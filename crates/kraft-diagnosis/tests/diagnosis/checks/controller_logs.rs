@@ -230,7 +230,7 @@ const FAILURE_FINDINGS: &[(&str, &str, &str)] = &[
     (
         "long-session",
         "heartbeat_gap",
-        "Broker 2 was fenced, because it sent no heartbeat in time.",
+        "Broker 2 was fenced, because no heartbeat arrived in time.",
     ),
     (
         "no-commit",
@@ -251,7 +251,7 @@ const FAILURE_FINDINGS: &[(&str, &str, &str)] = &[
     (
         "stopped-process",
         "heartbeat_gap",
-        " was fenced, because it sent no heartbeat in time.",
+        " was fenced, because no heartbeat arrived in time.",
     ),
 ];
 
@@ -327,7 +327,7 @@ const REBUILT: &[(&str, &str, usize, &str)] = &[
         "timed-out-on-the-controller.pcap",
         "timed_out",
         4,
-        "did not process the Broker",
+        "with REQUEST_TIMED_OUT (7). It may still take effect",
     ),
     ("timed-out-on-the-controller.pcap", "controller_rejected", 0, ""),
     ("timed-out-on-the-controller.pcap", "still_fenced", 0, ""),

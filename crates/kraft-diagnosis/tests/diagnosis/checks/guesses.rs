@@ -48,7 +48,7 @@ fn a_late_server_hello_is_a_slow_handshake() {
     let report = report_of_recording("reverse-dns-at-broker");
     assert_words(
         &report,
-        &["waited for the ServerHello (6 times", "for 10.0 s"],
+        &["waited for the ServerHello (6 times", "for 10.3 s"],
         &["does not respond"],
     );
 }

@@ -20,7 +20,7 @@ fn report(scene: &str) -> Report {
 fn one_mistake_is_one_entry_with_the_node_its_step_and_its_own_setting() {
     #[rustfmt::skip]
     let scenes = [
-        ("bound-to-localhost", "10.82.0.12, stuck at connecting", "is listeners set to localhost"),
+        ("bound-to-localhost", "10.82.0.12, stuck at connecting", "a listener on localhost cannot be reached"),
         ("plaintext-to-sasl", "node 2 (10.82.0.12), stuck at SASL authentication", "in listener.security.protocol.map"),
         ("scram-password", "10.82.0.12, stuck at SASL authentication", "<mechanism>.sasl.jaas.config"),
         ("no-majority", "the quorum, stuck at finding the leader", "Start those that are down"),

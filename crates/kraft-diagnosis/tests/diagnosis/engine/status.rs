@@ -77,7 +77,7 @@ const UNRESOLVED: [(&str, ReportSection, &str, &str); 14] = [
         "hangs-on-produce.pcap",
         Problems,
         "broker_hangs",
-        "receives Produce requests but does not respond",
+        "does not respond to Produce requests in time",
     ),
     (
         "other-user-logs-in.pcap",

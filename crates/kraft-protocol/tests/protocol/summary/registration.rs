@@ -29,8 +29,7 @@ fn the_info_column_of_a_rejected_registration_ends_with_the_reason() {
             "BrokerRegistration v4 Response, UNSUPPORTED_VERSION (35): the broker supports metadata.version 1-25, but the \
              finalized level is 26 (4.1-IV0)",
             "BrokerRegistration v4 Response, POLICY_VIOLATION (44)",
-            "BrokerRegistration v4 Response, REQUEST_TIMED_OUT (7): controller [::]:9093 did not process the \
-             BrokerRegistration request in time",
+            "BrokerRegistration v4 Response, REQUEST_TIMED_OUT (7)",
             "BrokerRegistration v4 Response, epoch 7",
         ]
     );

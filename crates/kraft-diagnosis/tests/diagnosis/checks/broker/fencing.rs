@@ -30,7 +30,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_after_gap(scenario, 9000, 7),
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (default 9 s). Check the broker and controller logs for a pause at that time",
+        text: "Broker 1 was likely fenced, because no heartbeat arrived within the session timeout (default 9 s). \
+            Check the broker and controller logs for a pause at that time",
     },
     Pair {
         // The assumed session timeout is a preference.
@@ -45,7 +46,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (6 s). Check the broker and controller logs for a pause at that time",
+        text: "Broker 1 was likely fenced, because no heartbeat arrived within the session timeout (6 s). Check the \
+            broker and controller logs for a pause at that time",
     },
     Pair {
         // A heartbeat with another epoch belongs to another session.
@@ -54,7 +56,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_after_gap(scenario, 60_000, 8),
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (default 9 s). Check the broker and controller logs for a pause at that time",
+        text: "Broker 1 was likely fenced, because no heartbeat arrived within the session timeout (default 9 s). \
+            Check the broker and controller logs for a pause at that time",
     },
     Pair {
         // The metadata log shows either that the broker was fenced, or that the timeout is longer.
@@ -63,7 +66,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| log_during_gap(scenario, batch(40, 0, &[record(0, &fence(2, 7))])),
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was fenced, because it sent no heartbeat in time. Check the broker and controller logs for a pause at that time",
+        text: "Broker 1 was fenced, because no heartbeat arrived in time. Check the broker and controller logs for a \
+            pause at that time",
     },
     Pair {
         rule: "still_fenced",

@@ -84,7 +84,11 @@ fn a_stale_heartbeat_is_recognized_by_its_epoch() {
     scenario.request(new, 1, &heartbeat(1, 7));
     scenario.respond(old, &unfenced().with_error_code(77));
     let text = last_finding_text(&scenario, "stale_broker_epoch");
-    assert!(text.starts_with("Broker 1 uses an old epoch"), "{text}");
+    assert_eq!(
+        text,
+        "Broker 1 uses an epoch that the controller rejects, and that is not the one of its last \
+        captured registration"
+    );
 }
 
 /// Registers a broker with epoch 7, which then sends `heartbeat`.

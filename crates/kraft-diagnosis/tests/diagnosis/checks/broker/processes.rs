@@ -56,8 +56,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_process_around_heartbeat(scenario, 1),
         field: "IncarnationId",
         evidence_frame: Some(1),
-        text: "Two brokers have node.id 1. Stop the node that got this id by mistake. The id must stay with the node \
-            that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own \
+        text: "Two brokers have node.id 1. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own \
             node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -66,8 +65,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_second_process(scenario, "broker-2"),
         field: "IncarnationId",
         evidence_frame: Some(1),
-        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Stop the node that got this id by \
-            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep its old ones, which may have \
+        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own node.id and new directories; keep its old ones, which may have \
             records",
     },
     Pair {
@@ -102,8 +100,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_in_turn(scenario, [1, 2, 2]),
         field: "IncarnationId",
         evidence_frame: Some(2),
-        text: "Two brokers have node.id 1. Stop the node that got this id by mistake. The id must stay with the node \
-            that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own \
+        text: "Two brokers have node.id 1. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own \
             node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -120,8 +117,7 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "IncarnationId",
         evidence_frame: Some(2),
-        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Stop the node that got this id by \
-            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep its old ones, which may have \
+        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own node.id and new directories; keep its old ones, which may have \
             records",
     },
     Pair {

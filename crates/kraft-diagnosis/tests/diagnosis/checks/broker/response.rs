@@ -84,8 +84,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Broker 1 has likely restarted. After a restart or a move, wait until the old session times out \
-            (default 9 s). If the broker is still rejected then, two are running. Stop the node that got this id by \
-            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            (default 9 s). If the broker is still rejected then, two are running. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own node.id and new directories; keep its old ones, which may have \
             records",
     },
     Pair {
@@ -95,8 +94,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Broker 1 has likely restarted. After a restart or a move, wait until the old session times out \
-            (default 9 s). If the broker is still rejected then, two are running. Stop the node that got this id by \
-            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            (default 9 s). If the broker is still rejected then, two are running. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own node.id and new directories; keep its old ones, which may have \
             records",
     },
     Pair {
@@ -106,9 +104,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: None,
         text: "node.id 1 is taken. After a restart or a move, wait until the old session times out (default 9 s). If \
-            the broker is still rejected then, two are running. Stop the node that got this id by mistake. The id \
-            must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other \
-            one needs its own node.id and new directories; keep its old ones, which may have records",
+            the broker is still rejected then, two are running. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "duplicate_registration",
@@ -116,8 +112,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_processes(scenario, Some(7), Some(7), 0),
         field: "ErrorCode",
         evidence_frame: Some(4),
-        text: "Two brokers have node.id 1. Stop the node that got this id by mistake. The id must stay with the node \
-            that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own \
+        text: "Two brokers have node.id 1. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own \
             node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -128,8 +123,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Broker 1 has likely restarted. After a restart or a move, wait until the old session times out \
-            (default 9 s). If the broker is still rejected then, two are running. Stop the node that got this id by \
-            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            (default 9 s). If the broker is still rejected then, two are running. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own node.id and new directories; keep its old ones, which may have \
             records",
     },
     Pair {
@@ -138,8 +132,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_as_one_of_two(scenario, 0),
         field: "ErrorCode",
         evidence_frame: Some(19),
-        text: "Two brokers have node.id 1. Stop the node that got this id by mistake. The id must stay with the node \
-            that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own \
+        text: "Two brokers have node.id 1. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own \
             node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -148,8 +141,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_hosts(scenario, Some(7), 0),
         field: "ErrorCode",
         evidence_frame: Some(4),
-        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Stop the node that got this id by \
-            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep its old ones, which may have \
+        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own node.id and new directories; keep its old ones, which may have \
             records",
     },
     Pair {
@@ -160,8 +152,7 @@ pub(super) const PAIRS: &[Pair] = &[
         evidence_frame: Some(1),
         text: "Two brokers likely have node.id 1: broker-1:9092 and broker-2:9092. After a restart or a move, wait \
             until the old session times out (default 9 s). If the broker is still rejected then, two are running. \
-            Stop the node that got this id by mistake. The id must stay with the node that has its data in log.dirs, \
-            even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep \
+            Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own node.id and new directories; keep \
             its old ones, which may have records",
     },
     Pair {
@@ -173,8 +164,7 @@ pub(super) const PAIRS: &[Pair] = &[
         evidence_frame: Some(2),
         text: "Two brokers likely have node.id 1: broker-9:9092 and broker-1:9092. After a restart or a move, wait \
             until the old session times out (default 9 s). If the broker is still rejected then, two are running. \
-            Stop the node that got this id by mistake. The id must stay with the node that has its data in log.dirs, \
-            even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own node.id and new directories; keep \
+            Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own node.id and new directories; keep \
             its old ones, which may have records",
     },
     Pair {
@@ -185,9 +175,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: None,
         text: "node.id 1 is taken. After a restart or a move, wait until the old session times out (default 9 s). If \
-            the broker is still rejected then, two are running. Stop the node that got this id by mistake. The id \
-            must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other \
-            one needs its own node.id and new directories; keep its old ones, which may have records",
+            the broker is still rejected then, two are running. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "session_not_expired",
@@ -206,9 +194,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: None,
         text: "This node.id is taken. After a restart or a move, wait until the old session times out (default 9 s). \
-            If the broker is still rejected then, two are running. Stop the node that got this id by mistake. The id \
-            must stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other \
-            one needs its own node.id and new directories; keep its old ones, which may have records",
+            If the broker is still rejected then, two are running. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "id_not_registered",

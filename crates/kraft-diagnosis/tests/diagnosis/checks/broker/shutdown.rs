@@ -31,7 +31,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "ShouldShutDown",
         evidence_frame: Some(3),
-        text: "Broker 1 is still waiting for permission to shut down",
+        text: "Broker 1 is still waiting for permission to shut down. Check whether its partition leaders are still \
+            being moved, or another broker is behind in the metadata log",
     },
     Pair {
         rule: "shutdown_takes_long",
@@ -53,7 +54,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "ShouldShutDown",
         evidence_frame: Some(3),
-        text: "Broker 1 is still waiting for permission to shut down",
+        text: "Broker 1 is still waiting for permission to shut down. Check whether its partition leaders are still \
+            being moved, or another broker is behind in the metadata log",
     },
 ];
 

@@ -254,5 +254,8 @@ fn a_stall_during_an_outage_is_its_consequence_unless_it_began_long_before() {
         ["no_response", "consumer_blocked"]
     );
     let before = report(&stuck_with_outage(10));
-    assert_eq!(Vec::from_iter(rules(&before)), ["group_stuck", "no_response"]);
+    assert_eq!(
+        Vec::from_iter(rules(&before)),
+        ["group_stuck", "member_idle", "no_response"]
+    );
 }

@@ -52,7 +52,7 @@ fn losing_only_large_packets_is_an_mtu_black_hole() {
     assert!(
         large[0]
             .text
-            .starts_with("Large packets between ::1 and [::]:9093 are lost, but small ones arrive. "),
+            .starts_with("Large packets between ::1 and [::]:9093 are likely lost, but small ones arrive. "),
         "{large:?}"
     );
     assert!(gives_up(1, 1448).is_empty(), "the server may be gone");

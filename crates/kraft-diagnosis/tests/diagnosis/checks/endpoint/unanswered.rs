@@ -34,7 +34,7 @@ fn a_broker_that_receives_requests_and_is_silent_hangs() {
     assert!(
         hangs[0]
             .text
-            .starts_with("[::]:9093 receives Metadata requests but does not respond to them in time. "),
+            .starts_with("[::]:9093 does not respond to Metadata requests in time, although TCP acknowledges them. "),
         "{hangs:?}"
     );
     assert!(gives_up(3, &metadata, 1).is_empty(), "the client just exits");

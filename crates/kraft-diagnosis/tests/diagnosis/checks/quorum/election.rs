@@ -241,7 +241,7 @@ pub(super) const PAIRS: &[Pair] = &[
         text: "Node 2 leads with a shorter metadata log: the cluster has lost its metadata. Check whether the \
             controllers run with their original volumes. If not, stop the brokers, and back up log.dirs and \
             metadata.log.dir on all nodes: a broker can delete the partitions that the controllers do not know. Then \
-            restart the controllers with their original volumes, and start the brokers. Do not format a broker, \
+            restart the controllers with their original volumes, and start the brokers. If those volumes are lost, keep the brokers stopped, and keep the backups. Do not format a broker, \
             because that deletes its records",
     },
 ];

@@ -51,8 +51,7 @@ pub(super) const PAIRS: &[Pair] = &[
         text: "The controllers have lost the metadata log of node 1, or never had it: it is in epoch 2, their leader \
             in 1. Check whether the controllers run with their original volumes. If not, stop the brokers, and back \
             up log.dirs and metadata.log.dir on all nodes: a broker can delete the partitions that the controllers \
-            do not know. Then restart the controllers with their original volumes, and start the brokers. Do not \
-            format a broker, because that deletes its records",
+            do not know. Then restart the controllers with their original volumes, and start the brokers. If those volumes are lost, keep the brokers stopped, and keep the backups. Do not format a broker, because that deletes its records",
     },
     Pair {
         rule: "controllers_lost_log",
@@ -63,8 +62,7 @@ pub(super) const PAIRS: &[Pair] = &[
         text: "The controllers have likely lost the metadata log of node 1, or never had it: it is in epoch 2, their \
             leader in 1. Check whether the controllers run with their original volumes. If not, stop the brokers, \
             and back up log.dirs and metadata.log.dir on all nodes: a broker can delete the partitions that the \
-            controllers do not know. Then restart the controllers with their original volumes, and start the \
-            brokers. Do not format a broker, because that deletes its records",
+            controllers do not know. Then restart the controllers with their original volumes, and start the brokers. If those volumes are lost, keep the brokers stopped, and keep the backups. Do not format a broker, because that deletes its records",
     },
 ];
 

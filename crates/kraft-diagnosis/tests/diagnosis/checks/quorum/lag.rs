@@ -46,8 +46,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_as_two_processes(scenario, 9, 1),
         field: "",
         evidence_frame: Some(17),
-        text: "Two processes have node.id 9. Stop the node that got this id by mistake. The id must stay with the \
-            node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one needs its own \
+        text: "Two processes have node.id 9. Find the node that has this id's data in log.dirs. It keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its partitions then have no leader. The stopped node needs its own \
             node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
@@ -56,9 +55,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_as_two_processes_from(scenario, [HOST_1, HOST_2], 9, 1),
         field: "",
         evidence_frame: Some(17),
-        text: "Two processes have node.id 9: ::1 and ::2. Stop the node that got this id by mistake. The id must \
-            stay with the node that has its data in log.dirs, even if that is the one being rejected; restart it if its partitions then have no leader. The other one \
-            needs its own node.id and new directories; keep its old ones, which may have records",
+        text: "Two processes have node.id 9: ::1 and ::2. Find the node that has this id's data in log.dirs. It \
+            keeps the id, even if it is the one being rejected. Stop the other node, and restart the first if its \
+            partitions then have no leader. The stopped node needs its own node.id and new directories; keep its old \
+            ones, which may have records",
     },
     Pair {
         rule: "removed_voter_running",

@@ -55,7 +55,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_vote(scenario, 1, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 does not know voter 3001. controller.quorum.voters must be the same on all nodes",
+        text: "Controller [::]:9093 and node 3001 disagree on who the voters are. controller.quorum.voters must be \
+            the same on all nodes",
     },
     Pair {
         rule: "quorum_voter_set",
@@ -63,8 +64,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_truncated_vote(scenario, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 does not know the sender as a voter. controller.quorum.voters must be the same on all \
-               nodes",
+        text: "Controller [::]:9093 and the sender disagree on who the voters are. controller.quorum.voters must be \
+            the same on all nodes",
     },
     Pair {
         rule: "quorum_voter_key",

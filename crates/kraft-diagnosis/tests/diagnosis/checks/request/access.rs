@@ -29,8 +29,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &accepted(31)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for ClusterAction on the cluster. Give it an ACL for that. \
-            Alternatively, add the sender's principal to super.users on all controllers. With mutual TLS, that is by \
+        text: "The sender is not authorized for ClusterAction on the cluster. Only if the sender is one of your nodes or administrators, give it that ACL, which lets it change the cluster. Alternatively, add the sender's principal to super.users on all controllers. With mutual TLS, that is by \
             default the whole subject of its certificate, such as User:CN=kafka-1,O=Example. A super user bypasses \
             all ACLs, so adding User:ANONYMOUS gives full access to anybody who can connect without authentication",
     },
@@ -46,8 +45,7 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Give it an ACL for that. \
-            Alternatively, add User:alice to super.users on all controllers, but only if no application uses it: a \
+        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Only if the sender is one of your nodes or administrators, give it that ACL, which lets it change the cluster. Alternatively, add User:alice to super.users on all controllers, but only if no application uses it: a \
             super user bypasses all ACLs",
     },
     Pair {
@@ -56,8 +54,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error(0)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for ClusterAction on the cluster. Give it an ACL for that. \
-            Alternatively, add the sender's principal to super.users on all controllers. With mutual TLS, that is by \
+        text: "The sender is not authorized for ClusterAction on the cluster. Only if the sender is one of your nodes or administrators, give it that ACL, which lets it change the cluster. Alternatively, add the sender's principal to super.users on all controllers. With mutual TLS, that is by \
             default the whole subject of its certificate, such as User:CN=kafka-1,O=Example. A super user bypasses \
             all ACLs, so adding User:ANONYMOUS gives full access to anybody who can connect without authentication",
     },
@@ -67,8 +64,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log_truncated(scenario, &top_level_error(104)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for ClusterAction on the cluster. Give it an ACL for that. \
-            Alternatively, add the sender's principal to super.users on all controllers. With mutual TLS, that is by \
+        text: "The sender is not authorized for ClusterAction on the cluster. Only if the sender is one of your nodes or administrators, give it that ACL, which lets it change the cluster. Alternatively, add the sender's principal to super.users on all controllers. With mutual TLS, that is by \
             default the whole subject of its certificate, such as User:CN=kafka-1,O=Example. A super user bypasses \
             all ACLs, so adding User:ANONYMOUS gives full access to anybody who can connect without authentication",
     },
@@ -78,8 +74,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_as_alice(scenario, 7),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Give it an ACL for that. \
-            Alternatively, add User:alice to super.users on all controllers, but only if no application uses it: a \
+        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Only if the sender is one of your nodes or administrators, give it that ACL, which lets it change the cluster. Alternatively, add User:alice to super.users on all controllers, but only if no application uses it: a \
             super user bypasses all ACLs",
     },
     Pair {
@@ -88,8 +83,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter_as_alice(scenario, 0),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender (user alice) is not authorized for Alter on the cluster. Give it an ACL for that. \
-            Alternatively, add User:alice to super.users on all controllers, but only if no application uses it: a \
+        text: "The sender (user alice) is not authorized for Alter on the cluster. Only if the sender is one of your nodes or administrators, give it that ACL, which lets it change the cluster. Alternatively, add User:alice to super.users on all controllers, but only if no application uses it: a \
             super user bypasses all ACLs",
     },
     Pair {
@@ -98,7 +92,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for Alter on the cluster. Give it an ACL for that. Alternatively, add \
+        text: "The sender is not authorized for Alter on the cluster. Only if the sender is one of your nodes or administrators, give it that ACL, which lets it change the cluster. Alternatively, add \
             the sender's principal to super.users on all controllers. With mutual TLS, that is by default the whole \
             subject of its certificate, such as User:CN=kafka-1,O=Example. A super user bypasses all ACLs, so adding \
             User:ANONYMOUS gives full access to anybody who can connect without authentication",
@@ -109,8 +103,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_controller(scenario, true, 7),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for ClusterAction on the cluster. Give it an ACL for that. \
-            Alternatively, add the sender's principal to super.users on all controllers. With mutual TLS, that is by \
+        text: "The sender is not authorized for ClusterAction on the cluster. Only if the sender is one of your nodes or administrators, give it that ACL, which lets it change the cluster. Alternatively, add the sender's principal to super.users on all controllers. With mutual TLS, that is by \
             default the whole subject of its certificate, such as User:CN=kafka-1,O=Example. A super user bypasses \
             all ACLs, so adding User:ANONYMOUS gives full access to anybody who can connect without authentication",
     },
@@ -120,7 +113,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| look_up_topic(scenario, 5),
         field: "Topics[0].ErrorCode",
         evidence_frame: None,
-        text: "Client shop is not authorized for DESCRIBE on topic orders. Check the ACLs on this resource (kafka-acls.sh --list): one must allow this, and none deny it",
+        text: "Client shop is not authorized for DESCRIBE on topic orders, or for CREATE if it does not exist. Check \
+            the ACLs on this resource (kafka-acls.sh --list): one must allow this, and none deny it",
     },
     Pair {
         rule: "access_denied",

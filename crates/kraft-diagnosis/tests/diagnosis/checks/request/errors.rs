@@ -125,6 +125,11 @@ fn every_lasting_error_in_every_field_of_every_api_is_a_problem() {
             // An error that clients expect is only a note, however long it lasts. A controller's is a problem.
             let is_expected = client_reaction(api.request.key, code) == ClientReaction::Expected;
             let report = report(&scenario);
+            // From v4, a broker asks on behalf of a producer, which then gets the error in its own response (KIP-890).
+            if (api.name, field.name) == ("AddPartitionsToTxn", "PartitionErrorCode") && version >= 4 {
+                assert_eq!(report.verdict, Verdict::Ok, "{report}");
+                continue;
+            }
             let is_told = if code == TOPIC_ALREADY_EXISTS {
                 report.notes.iter().all(|note| note.rule != "expected_error") && !report.tables["errors"].is_empty()
             } else {

@@ -48,8 +48,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| sasl_handshake(scenario, false, 34, &[]),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL mechanism SCRAM-SHA-256 is not enabled on [::]:9093, nor is any other. Check \
-               sasl.enabled.mechanisms there",
+        text: "SASL mechanism SCRAM-SHA-256 is not enabled on [::]:9093. Compare sasl.enabled.mechanisms and sasl.mechanism",
     },
     Pair {
         rule: "sasl_failed",
