@@ -184,9 +184,10 @@ fn agree(name: &str, library: &[&Value], plugin: &[&str]) -> bool {
     }
     // A visible tree has each finding at its field, so evidence links and remedies are in a different order.
     if name == "kraft.evidence" || name == "kraft.remedy" {
-        return library
-            .iter()
-            .all(|value| plugin.iter().any(|shown| is_shown_as(value, shown)));
+        return library.iter().all(|value| {
+            let shown = plugin.iter().filter(|shown| is_shown_as(value, shown));
+            shown.count() == library.iter().filter(|other| *other == value).count()
+        });
     }
     library
         .iter()

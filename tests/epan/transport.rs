@@ -15,6 +15,7 @@ use kraft_testing::wire::with_size_prefix;
 
 use crate::harness::marks::fields_without_marks;
 use crate::harness::tshark::tshark;
+use crate::harness::tshark_output::remedy_lines;
 
 /// Returns a filter for all connection findings in frames without messages.
 fn filter() -> String {
@@ -83,13 +84,8 @@ fn findings_about_connections_are_the_same_in_wireshark() {
         for (row, (frame, expected)) in shown.iter().zip(&expected) {
             let evidence = expected.evidence.map_or(String::new(), |(_, frame)| frame.to_string());
             assert_eq!((&row[0], &row[1]), (&frame.to_string(), &evidence), "{file}: {row:?}");
-            // A long remedy is only in its own lines, which tshark joins with commas.
-            let [mut text, remedy, wanted] =
-                [&row[2], &row[4], &expected.text].map(|text| text.replace([',', ' '], ""));
-            if !text.ends_with(&remedy) {
-                text = format!("{text}.{remedy}");
-            }
-            assert!(text.ends_with(&wanted), "{file}: {row:?}: {}", expected.text);
+            assert!(row[2].ends_with(&expected.label), "{file}: {row:?}: {}", expected.label);
+            assert_eq!(row[4], remedy_lines(&expected.remedy).join(","), "{file}");
             assert_eq!(
                 row[3],
                 expected.occurrences.map_or(String::new(), |times| times.to_string()),

@@ -19,7 +19,7 @@ use kraft_testing::dissection::{BAD_SIZE_PREFIX_CAPTURE, DissectedCapture, Disse
 
 use crate::harness::pdml::{self, Item, Pdus};
 use crate::harness::tshark::{stdout_and_stderr, tshark};
-use crate::harness::tshark_output::two_pass_output;
+use crate::harness::tshark_output::{remedy_lines, two_pass_output};
 
 /// The offline reader always reorders segments, but tshark only with this preference. It is not used everywhere, because
 /// it makes tshark lose messages after gaps and truncated packets.
@@ -417,11 +417,10 @@ fn finding_items(finding: &ExpertItem, analysis: &Analysis) -> Vec<Item> {
     let mut shown = String::new();
     analysis.write_expert_item(finding, &mut shown);
     if let Some((_, remedy)) = whole[shown.len()..].split_once(' ') {
-        let options = textwrap::Options::new(100).word_splitter(textwrap::WordSplitter::NoHyphenation);
         items.extend(
-            textwrap::wrap(remedy, options)
-                .iter()
-                .map(|line| item("kraft.remedy", 0, 0, line.to_string())),
+            remedy_lines(remedy)
+                .into_iter()
+                .map(|line| item("kraft.remedy", 0, 0, line)),
         );
     }
     if rule.evidence == Evidence::Cause {
@@ -651,6 +650,14 @@ fn expert_statistics_have_complete_texts() {
     );
     assert!(
         output.contains(" is this a restart after a crash, or a second broker?\n"),
+        "{output}"
+    );
+
+    // This text has 206 of the 207 bytes that fit.
+    let capture = capture_named("problem-wrong-password-3.3.pcap");
+    let output = tshark().run(&["-q", "-z", "expert", "-r", &tshark().readable_copy(&capture)]);
+    assert!(
+        output.contains(" on both sides. The server says: Authentication failed: Invalid username or password\n"),
         "{output}"
     );
 }

@@ -90,3 +90,9 @@ impl Totals {
         }
     }
 }
+
+/// The values of `kraft.remedy` for a remedy.
+pub(crate) fn remedy_lines(remedy: &str) -> Vec<String> {
+    let options = textwrap::Options::new(100).word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::wrap(remedy, options).into_iter().map(String::from).collect()
+}

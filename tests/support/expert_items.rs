@@ -17,6 +17,8 @@ pub struct ExpertItem {
     pub text: String,
     /// The text of the item itself, which lacks a long remedy.
     pub label: String,
+    /// The remedy alone.
+    pub remedy: String,
     /// The bytes that the item refers to.
     pub range: ByteRange,
     /// The kind and frame number of the evidence.
@@ -63,6 +65,10 @@ fn expert_item(analysis: &Analysis, finding: &LoggedItem) -> ExpertItem {
     analysis.write_finding(finding, &mut text);
     let mut label = String::new();
     analysis.write_expert_item(finding, &mut label);
+    let mut remedy = String::new();
+    if let Some(logged) = analysis.engine().log.get(finding.finding) {
+        logged.finding.remedy.write(&analysis.state().names, &mut remedy);
+    }
     let evidence = analysis
         .evidence_frame(finding)
         .map(|frame| (finding.rule.evidence, frame));
@@ -75,6 +81,7 @@ fn expert_item(analysis: &Analysis, finding: &LoggedItem) -> ExpertItem {
         rule: &finding.rule.info,
         text,
         label,
+        remedy,
         range: finding.range,
         evidence,
         occurrences,

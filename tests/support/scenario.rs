@@ -458,6 +458,7 @@ fn fault_item(event: &TapeEvent) -> Option<ExpertItem> {
     match *event {
         TapeEvent::Fault { at, len, fault, .. } => Some(ExpertItem {
             label: fault.to_string(),
+            remedy: String::new(),
             rule: fault.expert_info(),
             text: fault.to_string(),
             range: ByteRange { at, len },

@@ -336,6 +336,7 @@ paint_frame(void (*paint)(kraft_pdu *), tvbuff_t *tvb, packet_info *pinfo, proto
 
     frame.frame = kraft_frame_of(pinfo);
     frame.first_pass = !PINFO_FD_VISITED(pinfo);
+    determine_visibility(&frame);
     /* The protocol that lists of expert items show. */
     pinfo->current_proto = "KRaft";
     paint(&frame);

@@ -18,8 +18,6 @@ pub(super) struct GeneratedItems<'p> {
     parent: Item<'p>,
     /// The bytes of the value that the fields go with, if any.
     pub(super) range: ByteRange,
-    /// Whether fields are added that nothing references.
-    pub(super) is_visible: bool,
     /// The number of fields that were received.
     pub(super) count: u32,
     /// The number of fields after which only those are added that are always shown.
@@ -33,7 +31,6 @@ impl<'p> GeneratedItems<'p> {
             frames,
             parent,
             range: ByteRange::WHOLE_PDU,
-            is_visible: packet.is_visible(),
             count: 0,
             limit: u32::MAX,
         }
@@ -59,7 +56,7 @@ impl FieldSink for GeneratedItems<'_> {
     #[inline]
     fn wants(&self, filter: FilterId, visibility: Visibility) -> bool {
         let is_in_whole_tree = matches!(visibility, Visibility::Shown | Visibility::Hidden);
-        (self.is_visible && is_in_whole_tree) || self.packet.registry.is_referenced(filter)
+        (self.packet.is_visible() && is_in_whole_tree) || self.packet.registry.is_referenced(filter)
     }
 
     fn add(&mut self, filter: FilterId, visibility: Visibility, value: FilterValue) {
@@ -77,7 +74,7 @@ impl FieldSink for GeneratedItems<'_> {
         let item = self.parent.add(filter, range, value).generated();
         if matches!(visibility, Visibility::Hidden | Visibility::ByName) {
             item.hide();
-        } else if self.is_visible {
+        } else if self.packet.is_visible() {
             self.set_label(item, filter, value);
         }
     }

@@ -32,10 +32,7 @@ pub(in crate::epan) fn paint_connection(packet: &Packet, analysis: &Analysis, fr
         let summary = finding.rule.info.summary;
         let item = packet.add_protocol(0, Some(&[PROTOCOL_LABEL, summary].concat()));
         item.add_expert(expert, |out| _ = analysis.write_expert_item(finding, out));
-        let mut generated = GeneratedItems::below(item, packet, frames);
-        // The shim does not work out what is needed of such a frame.
-        generated.is_visible = true;
-        analysis.list_finding_fields(finding, &mut generated);
+        analysis.list_finding_fields(finding, &mut GeneratedItems::below(item, packet, frames));
         packet.append_info(|out| out.extend([" [", summary, "]"]));
     }
 }

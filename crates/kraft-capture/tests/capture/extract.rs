@@ -5,12 +5,15 @@ use std::fs;
 use std::io::ErrorKind;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use kraft_capture::{ExtractTarget, Reader};
 use kraft_report::Report;
+use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{captures, in_parallel, name, regression_captures, sample};
 use kraft_testing::extracts::{extract, of_client};
 use kraft_testing::files::{empty_folder, in_repository};
+use kraft_testing::produce;
 use kraft_testing::scenes::producers::three_producers;
 
 const SHOP: &str = "captures/records/shop.pcap";
@@ -141,4 +144,26 @@ fn a_connection_with_the_records_of_another_client_does_not_serve_to_name_topics
     for record in records.expect("it is a capture") {
         assert_eq!(record.client_id.as_deref(), Some(follower));
     }
+}
+
+#[test]
+fn a_refused_connection_only_stands_for_a_client_that_is_alone_on_its_host() {
+    let extracted_clients = |ids: &[&'static str]| {
+        let mut writer = CaptureWriter::new();
+        for (port, id) in (40_000..).zip(ids) {
+            let mut connection = writer.open(port, 9092);
+            writer.send(&mut connection, End::Client, &produce::request(9, 0, id, 10));
+            writer.send(&mut connection, End::Server, &produce::result(9, 0, 0, 0));
+            writer.close(&connection, End::Client);
+        }
+        for port in 41_000..41_030 {
+            writer.pause(Duration::from_secs(1));
+            writer.refuse(port, 9092);
+        }
+        let path = write_capture("extract-refused", &writer.finish());
+        let (_, _, written) = extract(&path, &ExtractTarget::Problem(1));
+        Vec::from_iter(clients(&written))
+    };
+    assert_eq!(extracted_clients(&["web"]), ["web"]);
+    assert_eq!(extracted_clients(&["web", "shop"]), [""; 0]);
 }

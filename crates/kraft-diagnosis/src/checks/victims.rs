@@ -1,5 +1,8 @@
 //! A consumer stalls if it cannot reach its broker, or waits for an open transaction. The checks for stalls only see the
 //! consumer, so their texts and remedies point to its application. This file takes that back for such a victim.
+//!
+//! This needs an episode of the fault. A consumer that merely waits for a late response has none, so the checks themselves
+//! rule that out, with `State::awaited_by`.
 
 use foldhash::HashMap;
 use kraft_state::State;
@@ -41,7 +44,10 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     }
     out.revise(&STALLS, |stall, _| {
         // A cause of its own is better evidence than a fault at the same time.
-        let Some(client) = stall.client().filter(|_| stall.causes.is_empty()) else {
+        if !stall.causes.is_empty() {
+            return true;
+        }
+        let Some(client) = stall.client() else {
             return true;
         };
         let mut of_host = faults.get(&client.host).into_iter().flatten();

@@ -269,7 +269,7 @@ pub static ERROR_CODES: [ErrorCode; 138] = [
     row("UNKNOWN_TOPIC_ID", Retriable, "the broker does not know the topic id",
         "Compare it with the topic's current id (kafka-topics.sh --describe)"),
     row("DUPLICATE_BROKER_REGISTRATION", Retriable, "another broker has the same id",
-        "Give each broker its own node.id"),
+        "After a restart, wait until the old session times out. If two brokers have the id, the one with its data must keep it"),
     row("BROKER_ID_NOT_REGISTERED", Fatal, "no broker with this id is registered",
         "Check the id (kafka-cluster.sh list-endpoints)"),
     row("INCONSISTENT_TOPIC_ID", Retriable, "the broker has a different id for this topic",

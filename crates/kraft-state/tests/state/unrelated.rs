@@ -106,7 +106,11 @@ fn sweep(change: &str, captures: &[PathBuf], entries_after: impl Fn(&[u8], &Repo
         let Some(report) = REPORTS.get_or_init(path, with_alarm) else {
             return false;
         };
-        let before = entries_of(report);
+        let mut before = entries_of(report);
+        // The added requests may come from the machine that has this capture's loopback address, so its note must go.
+        if change != "digits" && name(path) == "sidecar-without-backend.pcap.zst" {
+            before.retain(|entry| !entry.contains("No Kafka messages from these hosts could be read"));
+        }
         let after = entries_after(&capture, report);
         assert_eq!(before, after, "{change}: {}", name(path));
         true
@@ -130,10 +134,6 @@ fn entries_of(report: &Report) -> Vec<String> {
     for (section, listed) in listed_entries(report) {
         // The broker of the other cluster shuts down at its end, and rightly gets this note.
         for entry in listed.with_related().filter(|entry| entry.rule != "broker_shut_down") {
-            // Any readable request may be from the machine that has the loopback address, and then this note is not true.
-            if entry.rule == "port_assumed" && entry.text.contains("including 127.0.0.1:") {
-                continue;
-            }
             let [headline, text] = [entry.headline(), &entry.text].map(|text| without_addresses(text));
             let affected = entry.who.len();
             lines.push(format!(

@@ -32,7 +32,7 @@ rules! {
     problem NO_RESPONSE = "no_response", "Request has no response at the end of the capture", outage;
     /// Fires when a client on an undecrypted TLS connection gives up waiting for its first response,
     /// or sends again or reconnects after a request has long gone unanswered. Requests and responses are
-    /// inferred from the sizes and timing of TLS records.
+    /// inferred from the sizes and timing of TLS records. A late ServerHello continues such an outage, but does not start one.
     problem ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response", outage;
     /// Fires when a client, over a sustained period, keeps closing working connections with a request outstanding that
     /// the broker has had for a while, but that is not known to be late, such as a long poll or JoinGroup. In between,

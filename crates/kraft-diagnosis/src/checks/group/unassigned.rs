@@ -185,8 +185,8 @@ fn unassigned_since(
     member: &GroupMember,
 ) -> Failure {
     let text = say!(
-        "Partition {target} is not assigned to any member of group {group}, so any records in it have not been \
-         consumed for at least {seconds} s",
+        "Partition {target} is not assigned to any member of group {group}, which has not consumed it for at least \
+         {seconds} s",
         target,
         group,
         seconds = Extent::Seconds

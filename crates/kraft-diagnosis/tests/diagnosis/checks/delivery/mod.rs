@@ -9,6 +9,8 @@ mod stuck;
 mod transactions;
 mod truncation;
 
+use kraft_testing::scenes::progress::records;
+
 use super::example::Example;
 use super::pair::Pair;
 
@@ -19,7 +21,7 @@ pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("aborted_records_delivered", "captures/faults/symptom-reads-aborted.pcap"),
     Example::capture("commits_one_short", "captures/faults/symptom-commit-off-by-one.pcap"),
     Example::capture("commits_stopped", "captures/faults/symptom-hang-in-the-middle.pcap"),
-    Example::scenario("consumer_blocked", || stuck::stuck_with_outage(0).analysis),
+    Example::scenario("consumer_blocked", || stuck::stuck_with_outage(records(0..9), 0).analysis),
     Example::capture("consumer_lag_growing", "captures/faults/slow-lag.pcap"),
     Example::capture("consumer_restart_loop", "captures/faults/report-unknown-magic-byte.pcap"),
     Example::capture("fetch_stalled", "captures/faults/replication-throttle-too-low.pcap.zst"),

@@ -230,12 +230,13 @@ fn rebalances_and_a_quick_series_of_starts_are_no_restart_loop() {
     );
 }
 
-/// A consumer commits the same offset for two minutes. After `rounds` of 5 s, a request to its broker stays unanswered.
-pub(super) fn stuck_with_outage(rounds: i64) -> Scenario {
+/// A consumer gets `batches`, and commits offset 3 for two minutes.
+/// After `rounds` of 5 s, a request to its broker stays unanswered.
+pub(super) fn stuck_with_outage(batches: Vec<u8>, rounds: i64) -> Scenario {
     let mut scenario = Scenario::new();
     let mut consumer = Consumer::join(&mut scenario, 1);
     consumer
-        .fetch(0, records(0..9), 9)
+        .fetch(0, batches, 9)
         .repeat(rounds, 5, |consumer, _| consumer.commit(3));
     let to_leader = consumer.scenario.connect(HOST_1);
     consumer.scenario.request(to_leader, 7, &ListOffsetsRequest::default());
@@ -247,15 +248,26 @@ pub(super) fn stuck_with_outage(rounds: i64) -> Scenario {
 
 #[test]
 fn a_stall_during_an_outage_is_its_consequence_unless_it_began_long_before() {
-    let during = report(&stuck_with_outage(0));
+    let during = report(&stuck_with_outage(records(0..9), 0));
     let outage = only_alarm(&during);
     assert_eq!(
         [&*outage.rule, &*outage.related[0].rule],
         ["no_response", "consumer_blocked"]
     );
-    let before = report(&stuck_with_outage(10));
+    let before = report(&stuck_with_outage(records(0..9), 10));
     assert_eq!(
         Vec::from_iter(rules(&before)),
         ["group_stuck", "member_idle", "no_response"]
+    );
+}
+
+#[test]
+fn a_stall_with_a_cause_of_its_own_keeps_it_during_an_outage() {
+    let mut with_schema = Vec::from_iter((0..9).map(|delta| record(delta, b"\0\0\0\0\x07avro")));
+    with_schema[3] = record(3, b"plain text");
+    let report = report(&stuck_with_outage(batch(0, 0, &with_schema), 0));
+    assert!(
+        format!("{report:?}").contains("stuck_at_unknown_magic_byte"),
+        "{report}"
     );
 }
