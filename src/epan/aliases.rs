@@ -8,11 +8,10 @@ use std::ptr;
 use std::sync::{LazyLock, Mutex};
 
 use kraft_protocol::bytes::{FieldNode, FieldValue};
-use kraft_protocol::schema::subject::subject_of;
-use kraft_protocol::schema::{FieldSubject, FieldType, FilterId, generated};
+use kraft_protocol::schema::{FieldType, FilterId, generated};
 use smallvec::SmallVec;
 
-use self::AliasSource::{AnyPdu, Field, Generated, RecordField, Subject, Suffix};
+use self::AliasSource::{AnyPdu, Field, Generated, RecordField};
 use super::panics::catch_panic;
 use super::registry::HeaderField;
 use super::{demand, sys};
@@ -22,10 +21,6 @@ use super::{demand, sys};
 pub(super) enum AliasSource {
     /// The field with this filter name, outside of records.
     Field(&'static str),
-    /// All fields outside of records whose filter names end like this.
-    Suffix(&'static str),
-    /// All fields outside of records with this subject.
-    Subject(FieldSubject),
     /// The field of a batch or a record with this filter name.
     RecordField(&'static str),
     /// The bytes of each PDU.
@@ -51,11 +46,11 @@ const BUILTIN_NAMES: &AliasTable = &[
     ("kafka.client_id", &[Field("kraft.client_id")]),
     ("kafka.request_frame", &[Generated("kraft.response_to")]),
     ("kafka.response_frame", &[Generated("kraft.response_in")]),
-    ("kafka.error", &[Subject(FieldSubject::Error)]),
-    ("kafka.topic_name", &[Subject(FieldSubject::Topic)]),
-    ("kafka.partition_id", &[Subject(FieldSubject::Partition)]),
-    ("kafka.consumer_group", &[Subject(FieldSubject::Group)]),
-    ("kafka.transactional_id", &[Subject(FieldSubject::Transaction)]),
+    ("kafka.error", &[Field("kraft.error_code")]),
+    ("kafka.topic_name", &[Field("kraft.topic"), Field("kraft.topic_id")]),
+    ("kafka.partition_id", &[Field("kraft.partition")]),
+    ("kafka.consumer_group", &[Field("kraft.group_id")]),
+    ("kafka.transactional_id", &[Field("kraft.transactional_id")]),
     (
         "kafka.offset",
         &[
@@ -70,8 +65,14 @@ const BUILTIN_NAMES: &AliasTable = &[
             RecordField("kraft.record_set.offset"),
         ],
     ),
-    ("kafka.log_start_offset", &[Suffix(".log_start_offset")]),
-    ("kafka.last_stable_offset", &[Suffix(".last_stable_offset")]),
+    (
+        "kafka.log_start_offset",
+        &[
+            Field("kraft.partition.log_start_offset"),
+            Field("kraft.partition_response.log_start_offset"),
+        ],
+    ),
+    ("kafka.last_stable_offset", &[Field("kraft.last_stable_offset")]),
     (
         "kafka.message_key",
         &[RecordField("kraft.record.key"), RecordField("kraft.record_set.key")],
@@ -94,23 +95,23 @@ const BUILTIN_NAMES: &AliasTable = &[
     (
         "kafka.producer_id",
         &[
-            Suffix(".producer_id"),
+            Field("kraft.producer_id"),
             Field("kraft.v3_and_below_producer_id"),
-            RecordField("kraft.record_batch.producer_id"),
+            RecordField("kraft.producer_id"),
         ],
     ),
     (
         "kafka.producer_epoch",
         &[
-            Suffix(".producer_epoch"),
+            Field("kraft.producer_epoch"),
             Field("kraft.v3_and_below_producer_epoch"),
-            RecordField("kraft.record_batch.producer_epoch"),
+            RecordField("kraft.producer_epoch"),
         ],
     ),
     ("kafka.required_acks", &[Field("kraft.acks")]),
     ("kafka.timeout", &[Field("kraft.timeout_ms")]),
     ("kafka.throttle_time", &[Field("kraft.throttle_time_ms")]),
-    ("kafka.error_message", &[Suffix(".error_message")]),
+    ("kafka.error_message", &[Field("kraft.error_message")]),
     ("kafka.max_wait_time", &[Field("kraft.max_wait_ms")]),
     ("kafka.min_bytes", &[Field("kraft.min_bytes")]),
     (
@@ -118,7 +119,7 @@ const BUILTIN_NAMES: &AliasTable = &[
         &[Field("kraft.max_bytes"), Field("kraft.partition.partition_max_bytes")],
     ),
     ("kafka.isolation_level", &[Field("kraft.isolation_level")]),
-    ("kafka.member_id", &[Suffix(".member_id")]),
+    ("kafka.member_id", &[Field("kraft.member_id")]),
     (
         "kafka.generation_id",
         &[
@@ -128,17 +129,17 @@ const BUILTIN_NAMES: &AliasTable = &[
     ),
     (
         "kafka.consumer_group_instance",
-        &[Suffix(".group_instance_id"), Suffix(".instance_id")],
+        &[Field("kraft.group_instance_id"), Field("kraft.instance_id")],
     ),
     ("kafka.session_timeout", &[Field("kraft.session_timeout_ms")]),
     ("kafka.rebalance_timeout", &[Field("kraft.rebalance_timeout_ms")]),
-    ("kafka.node_id", &[Suffix(".node_id")]),
+    ("kafka.node_id", &[Field("kraft.node_id")]),
     (
         "kafka.host",
         &[
             Field("kraft.broker.host"),
             Field("kraft.coordinator.host"),
-            Field("kraft.host"),
+            Field("kraft.find_coordinator.host"),
         ],
     ),
     (
@@ -146,7 +147,7 @@ const BUILTIN_NAMES: &AliasTable = &[
         &[
             Field("kraft.broker.port"),
             Field("kraft.coordinator.port"),
-            Field("kraft.port"),
+            Field("kraft.find_coordinator.port"),
         ],
     ),
     ("kafka.cluster_id", &[Field("kraft.cluster_id")]),
@@ -161,8 +162,8 @@ const BUILTIN_NAMES: &AliasTable = &[
 /// A filter name that this Wireshark has, and the origins of its values.
 pub(super) struct Alias {
     pub(super) hf: HeaderField,
-    /// For a short name: the full filter name. The alias repeats all values of that field, decoded or generated.
-    long_name: Option<FilterId>,
+    /// For a `kraft.*` alias: the filter that it stands for. The alias repeats all values of that field, decoded or generated.
+    original: Option<FilterId>,
     pub(super) sources: &'static [AliasSource],
 }
 
@@ -173,9 +174,9 @@ unsafe impl Sync for Alias {}
 
 // They are first used in a dissection, when all fields are registered.
 static GUESSED: LazyLock<Vec<Alias>> = LazyLock::new(|| {
-    let names = generated::SHORT_NAMES.iter();
+    let names = generated::ALIASES.iter();
     names
-        .filter_map(|(short, long)| look_up(short.name(), Some(*long), &[]))
+        .filter_map(|(alias, original)| look_up(alias.name(), Some(*original), &[]))
         .collect()
 });
 static BUILTIN: LazyLock<Vec<Alias>> = LazyLock::new(|| {
@@ -185,10 +186,10 @@ static BUILTIN: LazyLock<Vec<Alias>> = LazyLock::new(|| {
         .collect()
 });
 
-fn look_up(name: &str, long_name: Option<FilterId>, sources: &'static [AliasSource]) -> Option<Alias> {
+fn look_up(name: &str, original: Option<FilterId>, sources: &'static [AliasSource]) -> Option<Alias> {
     Some(Alias {
         hf: HeaderField::by_name(name)?,
-        long_name,
+        original,
         sources,
     })
 }
@@ -198,16 +199,14 @@ impl Alias {
     #[inline]
     pub(super) fn repeats(&self, node: &FieldNode, is_in_records: bool) -> bool {
         let field = node.spec();
-        if self.long_name.is_some() {
-            return field.filter == self.long_name;
+        if self.original.is_some() {
+            return field.filter == self.original;
         }
         let is_plain_bytes = matches!(node.value, Some(FieldValue::Bytes { .. }));
         self.sources.iter().any(|source| match (*source, is_in_records) {
             // The built-in names get only plain payloads. A decoded one may be the wrapper of compressed messages.
             (RecordField(_), true) if matches!(field.kind, FieldType::Bytes) && !is_plain_bytes => false,
             (Field(name), false) | (RecordField(name), true) => field.filter_name() == Some(name),
-            (Suffix(suffix), false) => field.filter_name().is_some_and(|name| name.ends_with(suffix)),
-            (Subject(subject), false) => subject_of(field) == Some(subject),
             _ => false,
         })
     }
@@ -215,10 +214,10 @@ impl Alias {
     /// Whether the alias repeats the values of a generated field.
     pub(super) fn repeats_generated(&self, filter: FilterId) -> bool {
         let is_source = |source: &AliasSource| matches!(source, Generated(name) if *name == filter.name());
-        self.long_name == Some(filter) || self.sources.iter().any(is_source)
+        self.original == Some(filter) || self.sources.iter().any(is_source)
     }
 
-    /// Whether records have to be decoded for an alias of the built-in dissector. For the short names, the registry
+    /// Whether records have to be decoded for an alias of the built-in dissector. For the others, the registry
     /// decides that.
     pub(super) fn needs_records(&self) -> bool {
         self.sources.iter().any(|source| matches!(source, RecordField(_)))
@@ -287,8 +286,8 @@ mod tests {
     #[test]
     fn each_source_is_a_filter_of_the_schema() {
         for source in BUILTIN_NAMES.iter().flat_map(|(_, sources)| *sources) {
-            if let Field(name) | RecordField(name) | Suffix(name) | Generated(name) = source {
-                assert!(FILTER_NAMES.iter().any(|filter| filter.ends_with(name)), "{name}");
+            if let Field(name) | RecordField(name) | Generated(name) = source {
+                assert!(FILTER_NAMES.contains(name), "{name}");
             }
         }
     }

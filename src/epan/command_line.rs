@@ -109,6 +109,7 @@ fn has_topic_name(filter: &str) -> bool {
             "kraft.topic",
             "kraft.topic.name",
             "kraft.topic_name",
+            "kraft.topic_partition",
             "kafka.topic_name",
         ]
         .contains(&word)

@@ -42,11 +42,11 @@ unsafe extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -
         let Some((header, payload)) = (unsafe { packet.tcp_segment() }) else {
             return sys::KRAFT_NO_HINT;
         };
-        let analysis = &mut plugin.analysis;
-        if analysis.ignores_segment(&header) {
+        if plugin.analysis.ignores_segment(&header) {
             return sys::KRAFT_NO_HINT;
         }
-        analysis.on_tcp_segment(&header, packet.frame_ref());
+        plugin.on_tcp_segment(&header, packet.frame_ref());
+        let analysis = &mut plugin.analysis;
         analysis.survey_segment(payload.captured);
         if header.is_syn
             && analysis

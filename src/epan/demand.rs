@@ -7,8 +7,9 @@ use std::env;
 use std::ffi::{CStr, CString, c_char, c_int};
 use std::sync::{LazyLock, Once};
 
-use kraft_analysis::{AnalysisScope, Pdu};
+use kraft_analysis::{AnalysisScope, Pdu, topic_ids};
 use kraft_diagnosis::AnalysisDepth;
+use kraft_protocol::schema::generated;
 use kraft_protocol::schema::generated::MARK_FIELDS;
 use kraft_report::describe_first_unnamed_topic;
 use kraft_report::not_read::describe_analysis_off;
@@ -79,10 +80,14 @@ pub(super) fn warn_in_tshark(message: &str) {
 }
 
 /// Whether this program may dissect a frame again after it has read the whole file.
+pub(super) fn has_later_passes() -> bool {
+    TSHARK.as_ref().is_none_or(|options| options.has_two_passes)
+}
+
+/// See [`has_later_passes`].
 #[unsafe(no_mangle)]
 extern "C" fn kraft_has_later_passes() -> c_int {
-    let has_later_passes = catch_panic(|| TSHARK.as_ref().is_none_or(|options| options.has_two_passes));
-    has_later_passes.unwrap_or(true).into()
+    catch_panic(has_later_passes).unwrap_or(true).into()
 }
 
 /// Whether this process is known to be `tshark -2`.
@@ -100,7 +105,8 @@ pub(super) fn warn_of_unnamed_topic(pdu: &Pdu, plugin: &Plugin) {
     if !selects_by_name || options.has_two_passes || WARNING.is_completed() {
         return;
     }
-    if let Some(id) = plugin.analysis.unnamed_topic_id(pdu, &plugin.tape) {
+    let is_unnamed = |id: &[u8; 16]| plugin.analysis.read_topic_name(*id, |_| ()).is_none();
+    if let Some(id) = topic_ids(pdu, &plugin.tape).find(is_unnamed) {
         let text = describe_first_unnamed_topic(id, pdu.frame.frame);
         WARNING.call_once(|| warn(&format!("{text}. For a file, add -2.")));
     }
@@ -204,11 +210,12 @@ extern "C" fn kraft_set_depth(analyzes: c_int, may_ask_for_report: c_int) {
             depth,
             skips_latency: analyzes == 0,
             skips_group_histories: may_ask_for_report == 0,
+            skips_idle: false,
         });
     });
 }
 
-/// Skips the latency breakdown and the rules for the rest of the file, as far as no referenced field needs them.
+/// Skips the optional parts of the analysis for the rest of the file, as far as no referenced field needs them.
 ///
 /// The shim calls this before the first PDU, unless the tree is visible. `shows_findings` says whether
 /// something other than a field of this plugin depends on the rules, as the Info column or a tap does.
@@ -223,6 +230,7 @@ extern "C" fn kraft_skip_unused_analysis(shows_findings: c_int) {
         }
         let mut scope = plugin.analysis.scope();
         scope.skips_latency |= !registry.is_latency_referenced();
+        scope.skips_idle = !registry.is_referenced(generated::IDLE);
         if shows_findings == 0 && !registry.is_finding_referenced() {
             scope.depth = scope.depth.min(AnalysisDepth::ConnectionRules);
         }

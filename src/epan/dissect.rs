@@ -9,7 +9,7 @@ use kraft_net::Segment;
 use kraft_net::ports::Ports;
 use kraft_protocol::bytes::{DecodeStop, StopReason};
 use kraft_protocol::decode::avro::AvroDecoder;
-use kraft_protocol::util::{Direction, PduId, TimeDelta};
+use kraft_protocol::util::{Direction, PduId, TimeDelta, TopicList};
 use kraft_report::{EvidenceLog, Marks, Taps};
 
 use super::convert::byte_slice;
@@ -19,6 +19,7 @@ use super::panics::{catch_panic, panic_for_test};
 use super::plugin::{Plugin, with_plugin, without_running_queue};
 use super::proto_tree::{Packet, TextBuffer};
 use super::registry::{INTERNAL_ERROR, registry};
+use super::request_frames::RequestFrames;
 use super::{demand, paint, sys};
 
 /// The split of a segment that starts with a PDU.
@@ -32,7 +33,8 @@ const PLAIN_SPLIT: sys::kraft_split = sys::kraft_split {
 /// Starts a new analysis with these preferences when a capture file is opened. Wireshark opens it again when they change.
 ///
 /// # Safety
-/// `controller_ports` and `tls_ports` must each be null, or point to a `range_t` of epan.
+/// `controller_ports` and `tls_ports` must each be null, or point to a `range_t` of epan. `topic_names_file` must point
+/// to a NUL-terminated string.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn kraft_file_opened(
     controller_ports: *const sys::range_t,
@@ -40,7 +42,10 @@ unsafe extern "C" fn kraft_file_opened(
     session_timeout_ms: u32,
     verifies_all_records: c_int,
     reassembles: c_int,
+    topic_names_file: *const c_char,
 ) {
+    // SAFETY: as the caller promises.
+    let topic_names = catch_panic(|| read_topic_names(&unsafe { CStr::from_ptr(topic_names_file) }.to_string_lossy()));
     with_plugin(|plugin| {
         let mut ports = Ports::default();
         // SAFETY: as the caller promises.
@@ -50,6 +55,7 @@ unsafe extern "C" fn kraft_file_opened(
         }
         plugin.analysis = Analysis::new(AnalysisOptions {
             ports,
+            topic_names: topic_names.unwrap_or_default(),
             session_timeout: Some(TimeDelta::from_millis(session_timeout_ms.into())),
             verifies_all_records: verifies_all_records != 0,
             is_reassembly_off: reassembles == 0,
@@ -59,9 +65,24 @@ unsafe extern "C" fn kraft_file_opened(
         });
         plugin.frames = FrameNumbers::default();
         plugin.fingerprints = Fingerprints::default();
+        plugin.request_frames = RequestFrames::default();
+        plugin.has_later_passes = demand::has_later_passes();
         plugin.taps = Taps::default();
         plugin.evidence = EvidenceLog::default();
     });
+}
+
+/// Reads the file of the preference, unless that is empty. While the message box of an error is open, Wireshark may call
+/// other entry points, so this must not run inside [`with_plugin`].
+fn read_topic_names(file: &str) -> TopicList {
+    let mut names = TopicList::default();
+    if file.is_empty() {
+        return names;
+    }
+    if let Err(error) = names.add_file(Path::new(file)) {
+        demand::warn(&format!("{error}. See the preference kraft.topic_names."));
+    }
+    names
 }
 
 /// Copies the ports of a preference.
@@ -326,6 +347,14 @@ unsafe extern "C" fn kraft_paint(packet: *mut sys::kraft_pdu) {
         let Some(dissection) = &plugin.dissection else {
             return paint::paint_failure(&packet);
         };
+        // Without a tree, no filter selects the packet.
+        if plugin.has_later_passes && !packet.tree.is_null() {
+            plugin.request_frames.visit_needed(dissection, &pdu, |frame| {
+                if let Some(shown) = plugin.frames.shown(frame) {
+                    packet.depend_on(shown);
+                }
+            });
+        }
         let annotated = plugin.analysis.annotate(dissection, &pdu, &plugin.tape);
         paint::paint(&packet, &annotated, &plugin.frames, &mut plugin.paint);
         panic_for_test(pdu.captured, b"panic in paint");

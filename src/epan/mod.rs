@@ -49,6 +49,7 @@ mod proto_tree;
 mod queue;
 mod register;
 mod registry;
+mod request_frames;
 mod rich_text;
 mod sys;
 mod tables;

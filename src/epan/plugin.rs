@@ -5,11 +5,11 @@ use std::ffi::c_int;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use kraft_analysis::{Analysis, Dissection, Pass, Pdu, Queue, QueuedInput, QueuedPayload};
-use kraft_net::{Segment, Side};
+use kraft_net::{Segment, Side, TcpHeader};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::decode::avro::AvroDecoder;
-use kraft_protocol::util::ConnectionId;
+use kraft_protocol::util::{ConnectionId, FrameRef};
 use kraft_report::{EvidenceLog, Marks, TappedPdu, Taps};
 
 use super::diagnosis::DiagnosisWindow;
@@ -19,6 +19,7 @@ use super::object_list::ObjectList;
 use super::panics::{catch_panic, panic_for_test};
 use super::proto_tree::TextBuffer;
 use super::registry::{INTERNAL_ERROR, RegisteredExpert, keep_worst};
+use super::request_frames::RequestFrames;
 use super::sys;
 
 /// The state of the open capture file, and the result of the last dissection.
@@ -35,8 +36,12 @@ pub(super) struct Plugin {
     segment_frame: u32,
     /// The numbers of the frames, with and without a read filter.
     pub(super) frames: FrameNumbers,
+    /// Whether frames may be dissected again. If not, the next two fields stay empty.
+    pub(super) has_later_passes: bool,
     /// The proof that a PDU in a later pass is the one that the first pass has recorded.
     pub(super) fingerprints: Fingerprints,
+    /// The frames that are saved with responses.
+    pub(super) request_frames: RequestFrames,
     /// The events of the last PDU.
     pub(super) tape: Tape,
     /// The dissection of the last PDU; `None` after a panic in the decoder.
@@ -79,6 +84,14 @@ impl Plugin {
         self.paint.json_items = 0;
     }
 
+    /// Records the header of a TCP segment of any protocol in the first pass.
+    pub(super) fn on_tcp_segment(&mut self, header: &TcpHeader, frame: FrameRef) {
+        let tracked = self.analysis.on_tcp_segment(header, frame);
+        if self.has_later_passes {
+            self.request_frames.on_tcp_segment(header, &tracked, &self.analysis);
+        }
+    }
+
     /// Records a segment in the first pass. Returns the result of [`Analysis::stray_bytes`].
     pub(super) fn record_segment(
         &mut self,
@@ -92,6 +105,10 @@ impl Plugin {
             self.begin_packet();
             self.analysis.begin_frame();
         }
+        if self.has_later_passes {
+            self.request_frames
+                .on_payload(connection, sender, frame, segment.length);
+        }
         self.analysis.record_segment(connection, sender, frame, segment)
     }
 
@@ -100,7 +117,9 @@ impl Plugin {
         let next_id = self.analysis.state().capture.pdus.next_id();
         let pass = match pass {
             Pass::First => {
-                self.fingerprints.record(next_id, pdu);
+                if self.has_later_passes {
+                    self.fingerprints.record(next_id, pdu);
+                }
                 Pass::First
             }
             Pass::Again(expected) => Pass::Again(expected.filter(|id| self.fingerprints.matches(*id, pdu))),
@@ -113,6 +132,9 @@ impl Plugin {
         });
         if self.dissection.is_none() && pass == Pass::First {
             self.analysis.on_undissected(next_id, pdu.frame);
+        }
+        if self.has_later_passes && pass == Pass::First {
+            self.request_frames.on_pdu(self.dissection.as_ref(), pdu, &self.tape);
         }
     }
 
@@ -140,7 +162,7 @@ impl Plugin {
         for input in queue.inputs() {
             catch_panic(|| match input {
                 QueuedInput::Header(header, frame) => {
-                    self.analysis.on_tcp_segment(header, *frame);
+                    self.on_tcp_segment(header, *frame);
                     self.analysis.survey_segment(&[]);
                 }
                 QueuedInput::Payload(payload) => self.run_payload(payload, &queue.segment_of(payload)),

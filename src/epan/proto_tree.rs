@@ -131,6 +131,12 @@ impl<'p> Packet<'p> {
         unsafe { sys::kraft_prepend_info(self.columns, text.as_ptr().cast()) };
     }
 
+    /// Makes Wireshark save an earlier frame together with this one. `frame` is the number that it shows.
+    pub(super) fn depend_on(&self, frame: u32) {
+        // SAFETY: the function only adds the number to a list of the packet, and does not throw.
+        unsafe { sys::kraft_depend_on(self.pinfo, frame) };
+    }
+
     /// Adds an expert item of which only the severity is needed.
     pub(super) fn add_severity(&self, expert: RegisteredExpert) {
         // SAFETY: the call is guarded.

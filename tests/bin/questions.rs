@@ -3,12 +3,16 @@
 use std::io::{BufRead, BufReader, Write};
 
 use expect_test::expect;
+use kraft_testing::files::write_file;
 use kraft_testing::recordings::read_capture;
 use serde_json::Value;
 
-use crate::harness::command::{run, start, with_timeout};
+use crate::harness::command::{run, run_with_input, start, with_timeout};
 
 const LATE_NAME: &str = "captures/questions/late-name.pcap";
+const NO_NAME: &str = "captures/questions/live.pcap";
+/// It calls the topic of these captures `listed`, although its name is `live`.
+const TOPIC_NAMES: &str = "--topic-names=captures/questions/live.topics.txt";
 
 #[test]
 fn the_name_of_a_topic_counts_before_it_appears() {
@@ -38,9 +42,7 @@ fn a_pipe_warns_of_an_unnamed_topic_before_it_ends() {
     for command in ["records", "messages"] {
         let mut child = start(&[command, "--topic", "live", "-"]);
         let mut input = child.stdin.take().expect("the input is piped");
-        input
-            .write_all(&read_capture("captures/questions/live.pcap"))
-            .expect("the command reads it");
+        input.write_all(&read_capture(NO_NAME)).expect("the command reads it");
         let errors = child.stderr.take().expect("the errors are piped");
         let warning = with_timeout(child.id(), || BufReader::new(errors).lines().next());
         let warning = warning.expect("there is a line").expect("it is UTF-8");
@@ -108,4 +110,49 @@ fn counts_by_partition_say_that_other_brokers_may_have_more() {
     ])
     .stdout;
     assert_eq!(printed.matches("(A capture on one broker lacks").count(), 2);
+}
+
+#[test]
+fn a_file_names_the_topic_ids_that_the_capture_does_not() {
+    for command in ["records", "messages", "baseline", "--table=topics", "--table=producers"] {
+        let named = run(&[command, TOPIC_NAMES, NO_NAME]).stdout;
+        assert!(named.contains("listed") && !named.contains("unused"), "{named}");
+    }
+    for command in ["records", "messages", "--table=topics"] {
+        let overruled = run(&[command, TOPIC_NAMES, LATE_NAME]).stdout;
+        assert_eq!(overruled, run(&[command, LATE_NAME]).stdout, "{command}");
+    }
+    let piped = run_with_input(&["records", TOPIC_NAMES, "--topic=listed", "-"], &read_capture(NO_NAME));
+    assert_eq!(
+        (piped.status, &*piped.stderr, piped.stdout.lines().count()),
+        (0, "", 23)
+    );
+    assert_eq!(run(&["records", TOPIC_NAMES, "--topic=unused", NO_NAME]).status, 2);
+    assert!(
+        !run(&["--json", "--mask", TOPIC_NAMES, NO_NAME])
+            .stdout
+            .contains("listed")
+    );
+}
+
+#[test]
+fn a_file_without_valid_topic_ids_is_an_error() {
+    for (content, reason) in [
+        (
+            "Topic: a/b\tTopicId: M3roiEhLSQC90c6lhtv0nA",
+            "\"a/b\" is not a topic name",
+        ),
+        ("Topic: orders\tPartitionCount: 1", "it has no topic id"),
+        ("Topic: orders\tTopicId: AAAAAAAAAAAAAAAAAAAAAA", "it has no topic id"),
+        ("Topic: orders\tTopicId: M3roiEhL", "\"M3roiEhL\" is not a topic id"),
+    ] {
+        let file = write_file("bad-topics.txt", content);
+        let outcome = run(&["--topic-names", &file, NO_NAME]);
+        assert_eq!((outcome.status, &*outcome.stdout), (2, ""));
+        assert!(
+            outcome.stderr.contains(&format!("{file}: {reason}")),
+            "{}",
+            outcome.stderr
+        );
+    }
 }

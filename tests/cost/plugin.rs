@@ -116,7 +116,7 @@ fn neither_the_profile_nor_a_filter_on_topics_and_brokers_decompresses_records()
     assert!(
         memory(&[
             "-Y",
-            "kraft.topic.name or kraft.topic_name or kraft.broker_id or kraft.lag"
+            "kraft.topic or kraft.topic_name or kraft.broker_id or kraft.fetch_lag"
         ]) < threshold
     );
     assert!(memory(&["-C", "KRaft", "--color"]) < threshold);

@@ -21,13 +21,14 @@ fn fetched(filter: &str, fields: &[&str]) -> Vec<String> {
 #[test]
 fn a_filter_finds_an_offset_commit_in_replication() {
     let filter = r#"kraft.consumer_offsets_record.type == "OffsetCommit" and kraft.offset_commit.offset == 3"#;
-    let fields = [
-        "kraft.offset_commit.topic",
-        "kraft.offset_commit.partition",
-        "kraft.offset_commit.offset",
-    ];
-    let commits = fetched(filter, &fields);
-    assert!(commits.contains(&"letters\t0\t3".to_owned()), "{commits:?}");
+    let commits = |partition| {
+        fetched(
+            &format!("{filter} and kraft.topic_partition == \"{partition}\""),
+            &["kraft.offset_commit.offset"],
+        )
+    };
+    assert!(commits("letters-0").contains(&"3".to_owned()));
+    assert_eq!(commits("letters-9"), [""; 0]);
 }
 
 /// Records are only decoded on demand, and these fields alone do not ask for all records.
@@ -36,7 +37,7 @@ fn a_filter_on_a_field_of_other_messages_finds_it_in_records() {
     for filter in [
         r#"kraft.group_id == "post-classic""#,
         r#"kraft.transactional_id == "post-txn-rd""#,
-        r#"kraft.consumer_protocol_subscription.topic == "letters""#,
+        r#"kraft.topic == "letters" and kraft.group_id"#,
         r#"kraft.transaction_status == "CompleteCommit""#,
     ] {
         let frames = fetched(filter, &["frame.number"]);

@@ -174,7 +174,11 @@ fn compare_captured_prefix(cut: &[Item], whole: &[Item], captured: u32) -> Resul
             let lacks_request = item.filter == "kraft.header" && item.len == 4 && !is_known(cut);
             let len = if is_cut || lacks_request { whole.len } else { item.len };
             // Undecoded bytes may contain a secret, so they have no value.
-            let show = if item.show.is_empty() { &whole.show } else { &item.show };
+            let show = if item.show.is_empty() || lacks_topic_name(item, whole, cut) {
+                &whole.show
+            } else {
+                &item.show
+            };
             Item {
                 len,
                 show: show.clone(),
@@ -269,4 +273,13 @@ fn cut(file: &str, length: u32) -> String {
     let file = tshark().readable_copy(&cut);
     let _ = std::fs::remove_file(cut);
     file
+}
+
+/// Whether an item is the same partition as `whole`, but with a topic id of its PDU, whose name was cut off elsewhere.
+fn lacks_topic_name(item: &Item, whole: &Item, pdu: &[Item]) -> bool {
+    let (Some((id, index)), Some((_, whole_index))) = (item.show.rsplit_once('-'), whole.show.rsplit_once('-')) else {
+        return false;
+    };
+    let is_id = |other: &Item| other.filter == "kraft.uuid" && other.show == id;
+    item.filter == "kraft.topic_partition" && index == whole_index && pdu.iter().any(is_id)
 }

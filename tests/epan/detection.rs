@@ -497,6 +497,9 @@ fn one_pass_shows_the_same_damaged_connections_as_two() {
     // These fields refer to later frames, which the first pass has not seen.
     let later = ["kraft.response_in", "kraft.occurrences", "kraft.last_occurrence"];
     for pdu in one.values_mut().chain(two.values_mut()).flatten() {
+        if pdu.iter().any(|item| item.filter == "kraft.response_in") {
+            pdu.retain(|item| item.filter != "kraft.idle");
+        }
         pdu.retain(|item| !later.contains(&&*item.filter));
     }
     assert_eq!(one, two);

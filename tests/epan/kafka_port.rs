@@ -391,7 +391,7 @@ fn an_alias_finds_the_same_frames_as_the_name_that_it_stands_for() {
         ("kraft.request", "kraft.client_id and not kraft.response_to"),
         ("kraft.response", "kraft.correlation_id and not kraft.request"),
         ("kafka.response_frame > 100", "kraft.response_in > 100"),
-        (r#"kraft.topic_name == "orders""#, r#"kraft.topic.name == "orders""#),
+        (r#"kraft.topic_name == "orders""#, r#"kraft.topic == "orders""#),
         (
             r#"kafka.message_key contains "zstd""#,
             r#"kraft.record.key contains "zstd""#,
@@ -437,30 +437,31 @@ fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
     let file = tshark().readable_copy(&bundled(CLIENTS));
     // Avoid `-T fields`, which makes Wireshark 4.0 build the whole tree.
     let count = |filter| tshark().run(&["-r", &file, "-Y", filter]).lines().count();
-    assert_eq!(count("kraft.api_key == 0 and not kraft.topic.name"), 0);
-    assert_eq!(count("kraft.api_key == 0 and not kraft.partition_id"), 0);
+    assert_eq!(count("kraft.api_key == 0 and not kraft.topic"), 0);
+    assert_eq!(count("kraft.api_key == 0 and not kraft.partition"), 0);
     assert_eq!(count("kraft.response_to and not kraft.client_id"), 0);
     let partitions = count("kraft.response_to and kraft.api_key == 1 and kraft.partition.high_watermark");
-    assert!(count("kraft.lag") == partitions && partitions > 100, "{partitions}");
+    assert!(
+        count("kraft.fetch_lag") == partitions && partitions > 100,
+        "{partitions}"
+    );
     // In LeaveGroup, each member has its own error.
     let file = tshark().readable_copy(&in_repository("captures/kafka/all-4.4.pcap"));
     let count = |filter| frames(tshark(), &file, &["-Y", filter]).len();
-    assert!(count("kraft.member.error_code !== 0") > 0);
-    assert_eq!(count("kraft.member.error_code !== 0 and not kraft.error"), 0);
+    assert!(count("kraft.member and kraft.error_code !== 0") > 0);
+    assert_eq!(count("kraft.error_code !== 0 and not kraft.error"), 0);
 }
 
 #[test]
 #[ignore = "slow"]
-fn all_partition_ids_are_added_only_if_the_field_is_referenced() {
+fn the_tree_has_each_partition_index_under_its_plain_name() {
     let file = tshark().readable_copy(&in_repository("captures/kafka/all-4.4.pcap"));
     let fetches = |arguments: &[&str]| tshark().run(&[&["-r", &file, "-Y", "kraft.api_key == 1"], arguments].concat());
-    let requested = fetches(&["-T", "fields", "-e", "kraft.partition_id"]);
+    let requested = fetches(&["-T", "fields", "-e", "kraft.partition"]);
     let requested = requested.split([',', '\n']).filter(|value| !value.is_empty()).count();
-    let shown = fetches(&["-T", "pdml"]).matches("name=\"kraft.partition_id\"").count();
-    assert!(
-        0 < shown && shown < requested,
-        "{shown} of {requested}: a message shows only the first"
-    );
+    let shown = fetches(&["-T", "pdml"]).matches("name=\"kraft.partition\"").count();
+    assert!(shown > 0);
+    assert_eq!(shown, requested);
 }
 
 fn frames(tshark: &Tshark, file: &str, arguments: &[&str]) -> BTreeSet<u32> {

@@ -76,7 +76,7 @@ fn no_memory_leaks_whichever_item_fails() {
     );
     for needed in [
         "kraft.uuid",
-        "kraft.topic.name",
+        "kraft.topic",
         "kraft.null",
         "kraft.response_to",
         "kraft.evidence",

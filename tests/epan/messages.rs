@@ -15,13 +15,6 @@ use super::tshark::{UNFRAMED, comparable_captures, hex, two_pass_pdus};
 use crate::harness::pdml::{self, Item, Pdus};
 use crate::harness::tshark::tshark;
 
-/// The tree has all values of these fields only if a filter or column references them.
-const ON_DEMAND_FIELDS: [&str; 4] = [
-    "kraft.topic.name",
-    "kraft.partition_id",
-    "kraft.group_id",
-    "kraft.transactional_id",
-];
 /// Fields that only a second pass can add.
 const SECOND_PASS_FIELDS: [&str; 3] = ["kraft.response_in", "kraft.occurrences", "kraft.last_occurrence"];
 
@@ -34,18 +27,13 @@ fn messages_have_the_fields_of_the_protocol_tree() {
         let library = pdus
             .iter()
             .map(|pdu| Message::from_pdu(&pdu.dissection, &as_pdu(&pdu.captured), &pdu.tape, &analysis));
-        compare(
-            name(capture),
-            library,
-            &two_pass_pdus(capture),
-            &[&ON_DEMAND_FIELDS[..], &SECOND_PASS_FIELDS].concat(),
-        );
+        compare(name(capture), library, &two_pass_pdus(capture));
     });
 }
 
 #[test]
 #[ignore = "slow"]
-fn first_pass_messages_have_the_on_demand_fields() {
+fn first_pass_messages_have_the_fields_of_a_single_pass() {
     // Every message of every API, and real clusters.
     for capture in [
         "kafka/all-4.4.pcap",
@@ -55,9 +43,9 @@ fn first_pass_messages_have_the_on_demand_fields() {
         "records/coordinators.pcap",
     ] {
         let file = tshark().readable_copy(&Path::new("captures").join(capture));
-        let filter = format!("kraft or {}", ON_DEMAND_FIELDS.join(" or "));
-        let trees = pdml::pdus(&tshark().run(&[&["-r", &file, "-Y", &filter][..], &pdml::KRAFT_ONLY].concat()));
-        compare(capture, messages(capture), &trees, &SECOND_PASS_FIELDS);
+
+        let trees = pdml::pdus(&tshark().run(&[&["-r", &file, "-Y", "kraft"][..], &pdml::KRAFT_ONLY].concat()));
+        compare(capture, messages(capture), &trees);
     }
 }
 
@@ -135,9 +123,9 @@ fn messages(capture: &str) -> kraft::Messages<'static> {
     kraft::messages(Path::new("captures").join(capture)).expect("the bundled capture should be readable")
 }
 
-/// Asserts that each message has the values of its tree, apart from those with the names in `except`.
-fn compare(capture: &str, mut messages: impl Iterator<Item = Message>, trees: &Pdus, except: &[&str]) {
-    let is_compared = |name: &&str| !except.contains(name);
+/// Asserts that each message has the values of its tree, apart from [`SECOND_PASS_FIELDS`].
+fn compare(capture: &str, mut messages: impl Iterator<Item = Message>, trees: &Pdus) {
+    let is_compared = |name: &&str| !SECOND_PASS_FIELDS.contains(name);
     for (frame, items) in trees
         .iter()
         .flat_map(|(frame, trees)| trees.iter().map(move |items| (*frame, items)))

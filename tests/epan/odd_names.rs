@@ -37,12 +37,7 @@ fn no_name_can_forge_or_reverse_a_line() {
 #[test]
 fn filters_get_names_as_they_are() {
     let file = tshark().write("exact-names.pcap", &capture(NAMES[1], 0));
-    for field in [
-        "kraft.topic.name",
-        "kraft.client_id",
-        "kraft.group_id",
-        "kraft.sasl.user",
-    ] {
+    for field in ["kraft.topic", "kraft.client_id", "kraft.group_id", "kraft.sasl.user"] {
         let text = tshark().run(&["-r", &file, "-Y", field, "-T", "fields", "-e", field]);
         let mut values = text.lines().flat_map(|line| line.split(','));
         let other = values.find(|value| ![NAMES[1], batches::METADATA_TOPIC].contains(value));

@@ -182,6 +182,10 @@ fn a_second_pass_only_adds_what_comes_from_later_frames() {
             if LATE_TOPIC_NAMES.contains(&name(capture)) && two.has_topic_name_from_later_frame() {
                 continue;
             }
+            // The response decides whether a request is idle.
+            if two.items.iter().any(|item| item.name == "kraft.response_in") {
+                two.items.retain(|item| item.name != "kraft.idle");
+            }
             let mut items = one.items;
             items.retain(|item| !FROM_LATER_FRAMES.contains(&&*item.name));
             two.items.retain(|item| !FROM_LATER_FRAMES.contains(&&*item.name));
@@ -254,7 +258,7 @@ fn without_the_analysis_a_tree_only_lacks_its_results() {
     let is_result = |name: &str| {
         // The name of a topic id has evidence, too.
         let is_generated = FROM_ANALYSIS.contains(&name) && name != "kraft.evidence";
-        is_generated || name == "kraft.lag" || findings.contains(name)
+        is_generated || name == "kraft.fetch_lag" || findings.contains(name)
     };
     let is_decoded =
         |item: &TreeItem| item.name.starts_with("kraft.") && item.name != "kraft.evidence" && !is_result(&item.name);
@@ -488,7 +492,7 @@ fn add_aliases(pdus: &Pdus, frames: &mut FramesByName) {
                 "kraft.response"
             };
             frames.entry(direction).or_default().insert(*frame);
-            if items.iter().any(|item| item.filter == "kraft.topic.name") {
+            if items.iter().any(|item| item.filter == "kraft.topic") {
                 frames.entry("kraft.topic_name").or_default().insert(*frame);
             }
         }
@@ -573,7 +577,7 @@ impl Tree {
     /// Whether the evidence for the name of a topic id is a later frame.
     fn has_topic_name_from_later_frame(&self) -> bool {
         self.items.windows(2).any(|pair| {
-            let is_evidence = pair[0].name == "kraft.topic.name" && pair[1].name == "kraft.evidence";
+            let is_evidence = pair[0].name == "kraft.topic" && pair[1].name == "kraft.evidence";
             is_evidence && pair[1].value.parse::<u32>().expect("a link is a frame number") > self.number
         })
     }

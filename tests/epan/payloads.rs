@@ -41,7 +41,7 @@ fn values(file: &str, filter: &str, field: &str, options: &[&str]) -> Vec<String
 
 /// Returns the values of a field in the Produce requests to a topic of [`FORMATS`].
 fn produced_values(topic: &str, field: &str, options: &[&str]) -> Vec<String> {
-    let filter = format!("kraft.api_key == 0 and kraft.topic.name == \"{topic}\"");
+    let filter = format!("kraft.api_key == 0 and kraft.topic == \"{topic}\"");
     values(&tshark().readable_copy(Path::new(FORMATS)), &filter, field, options)
 }
 
@@ -181,7 +181,7 @@ fn internal_topics_have_no_schema_ids() {
 
     let topics = ["__consumer_offsets", "__debezium-heartbeat.db"];
     let file = produce_capture("internal.pcap", &topics, b"\0\0\0\0\x07\x02k", b"\0\0\0\0\x08client");
-    assert_eq!(values(&file, any, "kraft.topic.name", &[]), topics[1..]);
+    assert_eq!(values(&file, any, "kraft.topic", &[]), topics[1..]);
     assert_eq!(values(&file, "kraft", "kraft.record.key.schema_id", &[]), ["7"]);
     assert_eq!(
         tshark()

@@ -115,7 +115,7 @@ fn wireshark_shows_no_password_that_a_server_repeats() {
         &[][..],
         &["-V"],
         &["-2", "-V"],
-        &["-T", "fields", "-e", "kraft.response.error_message"],
+        &["-T", "fields", "-e", "kraft.error_message"],
         &report_options,
     ] {
         let text = tshark().run(&[&["-r", &file], output].concat());

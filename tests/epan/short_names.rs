@@ -4,8 +4,9 @@ use std::path::Path;
 
 use crate::harness::tshark::tshark;
 
-const SHORT_AND_LONG: [(&str, &str); 6] = [
+const SHORT_AND_LONG: [(&str, &str); 7] = [
     ("kraft.topic", "kraft.topic.name"),
+    ("kraft.topic", "kraft.topic_name"),
     ("kraft.partition", "kraft.partition_id"),
     ("kraft.group", "kraft.group_id"),
     ("kraft.key", "kraft.record.key"),
@@ -53,7 +54,7 @@ fn short_names_work_in_filters_columns_and_the_library() {
     let mut messages = kraft::messages(SHOP).expect("the capture is readable");
     let request = messages.find(|message| message.values("kraft.key").any(|key| key == "java-none-gone"));
     let request = request.expect("the tombstone is produced");
-    assert_eq!(request["kraft.topic"], topic);
+    assert_eq!(request.values("kraft.topic").next().expect("it has topics"), topic);
     assert!(request.values("kraft.record.value_length").any(|length| length == -1));
 }
 

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
-use kraft_analysis::Analysis;
+use kraft_analysis::{Analysis, REPEATED_FIELDS};
 use kraft_diagnosis::{Evidence, ExpertItem};
 use kraft_net::NamedBroker;
 use kraft_protocol::bytes::{ByteRange, FieldId, FieldValue, TapeEvent, contains_hidden, node_events, payload};
@@ -104,16 +104,25 @@ fn one_pass_shows_the_same_trees_as_two() {
     in_parallel(&captures, |capture| {
         let mut two = two_pass_pdus(capture).into_owned();
         let mut one = shown(capture, options(capture));
-        // Response links, topic names with their evidence, occurrences and assigned offsets can depend on later frames.
+        // Response links, topic names with their evidence, occurrences, assigned offsets and whether a request is idle
+        // can depend on later frames.
         const SECOND_PASS_FIELDS: [&str; 5] = [
             "kraft.response_in",
-            "kraft.topic.name",
+            "kraft.topic",
             "kraft.evidence",
             "kraft.occurrences",
             "kraft.last_occurrence",
         ];
         for pdu in one.values_mut().chain(two.values_mut()).flatten() {
-            pdu.retain(|item| !SECOND_PASS_FIELDS.contains(&&*item.filter));
+            pdu.retain(|item| item.len > 0 || !SECOND_PASS_FIELDS.contains(&&*item.filter));
+            if pdu.iter().all(|item| item.filter != "kraft.response_to") {
+                pdu.retain(|item| item.filter != "kraft.idle");
+            }
+            if pdu.iter().any(|item| item.filter == "kraft.topic_id") {
+                for partition in pdu.iter_mut().filter(|item| item.filter == "kraft.topic_partition") {
+                    partition.show.drain(..partition.show.rfind('-').unwrap_or(0));
+                }
+            }
             if pdu.iter().any(|item| item.filter == "kraft.acks") {
                 pdu.retain(|item| item.filter != "kraft.record.offset");
             }
@@ -145,7 +154,8 @@ fn the_info_column_describes_the_message() {
     let lines: Vec<&str> = text.lines().collect();
     assert_eq!(
         lines[0],
-        "KRaft\tBrokerRegistration v4 Request, broker 4, cluster 3iGUV1m1HTdSD1vw6s_3qA"
+        "KRaft\tBrokerRegistration v4 Request, broker 4, cluster 3iGUV1m1HTdSD1vw6s_3qA, \
+         PLAINTEXT://broker-4.kafka-headless.streaming.svc.cluster.local:9092 (PLAINTEXT)"
     );
     assert_eq!(
         lines[1],
@@ -274,6 +284,7 @@ impl<'a> ExpectedTree<'a> {
     fn add_node(&mut self, field: &FieldSpec, at: u32, len: u32, prefix: u8, count: u32, node: &[TapeEvent]) {
         let skipped = self.add_length(field, at, len, prefix);
         let (len, show) = match field.kind {
+            _ if filter_of(field) == "kraft.topic_partition" => (len, ESCAPED.to_owned()),
             FieldType::Struct(_) => (if field.style == FieldStyle::Derived { 0 } else { len }, String::new()),
             FieldType::Bytes | FieldType::Records if contains_hidden(node) => (len, String::new()),
             FieldType::Bytes | FieldType::Records => (len, hex(payload(self.current_buffer(), at, len, prefix))),
@@ -323,7 +334,10 @@ impl<'a> ExpectedTree<'a> {
             {
                 self.add(filter, at, len, format!("{n:#010x}"));
             }
-            FieldValue::Int(n) => self.add(filter, at, len, n.to_string()),
+            FieldValue::Int(n) => {
+                self.add(filter, at, len, n.to_string());
+                self.add_repetition(id, n);
+            }
             FieldValue::Bool(byte) => self.add(filter, at, len, u8::from(byte != 0).to_string()),
             FieldValue::Null => {
                 let len = if matches!(field.kind, FieldType::Records) {
@@ -359,6 +373,13 @@ impl<'a> ExpectedTree<'a> {
             && !(len == 0 && matches!(value, FieldValue::Int(_)))
     }
 
+    /// Adds a number again under its usual name, if this message has another one for it.
+    fn add_repetition(&mut self, id: FieldId, number: i64) {
+        if let Some((_, filter)) = REPEATED_FIELDS.iter().find(|(field, _)| *field == id) {
+            self.add(filter.name(), 0, 0, number.to_string());
+        }
+    }
+
     fn uuid(&mut self, field: &FieldSpec, at: u32, bytes: &[u8]) {
         let id = bytes.try_into().expect("a UUID has 16 bytes");
         self.add(filter_of(field), at, 16, (*text::rfc4122(id)).into());
@@ -370,7 +391,7 @@ impl<'a> ExpectedTree<'a> {
         match names.topic_name(id) {
             Some((name, source)) => {
                 let name = String::from_utf8_lossy(&names.bytes(name)).into_owned();
-                self.add("kraft.topic.name", 0, 0, name);
+                self.add("kraft.topic", 0, 0, name);
                 let source = self
                     .analysis
                     .state()
@@ -382,7 +403,7 @@ impl<'a> ExpectedTree<'a> {
             }
             None if id == METADATA_TOPIC_ID => {
                 self.add(
-                    "kraft.topic.name",
+                    "kraft.topic",
                     0,
                     0,
                     String::from_utf8_lossy(METADATA_TOPIC).into_owned(),
@@ -556,8 +577,12 @@ fn difference(expected_items: &[Vec<Item>], actual_items: &[Vec<Item>]) -> Optio
         .iter()
         .zip(actual_items)
         .find_map(|(expected_items, actual_items)| {
-            let [expected_items, actual_items] = [expected_items, actual_items]
-                .map(|items| items.iter().filter(|item| !is_subject(item)).collect::<Vec<_>>());
+            let [expected_items, actual_items] = [expected_items, actual_items].map(|items| {
+                items
+                    .iter()
+                    .filter(|item| !is_tested_elsewhere(item))
+                    .collect::<Vec<_>>()
+            });
             let same = expected_items
                 .iter()
                 .zip(&actual_items)
@@ -574,18 +599,18 @@ fn difference(expected_items: &[Vec<Item>], actual_items: &[Vec<Item>]) -> Optio
         })
 }
 
-/// Returns whether an item is a generated alias that has the same name in all messages. Other tests cover these.
-fn is_subject(item: &Item) -> bool {
-    const SUBJECTS: [&str; 7] = [
+/// Returns whether an item is a generated one that other tests cover.
+fn is_tested_elsewhere(item: &Item) -> bool {
+    const NAMES: [&str; 7] = [
         "kraft.error",
-        "kraft.topic.name",
-        "kraft.partition_id",
+        "kraft.idle",
+        "kraft.topic_partition",
         "kraft.group_id",
         "kraft.transactional_id",
         "kraft.client_id",
-        "kraft.lag",
+        "kraft.fetch_lag",
     ];
-    item.len == 0 && SUBJECTS.contains(&&*item.filter)
+    item.len == 0 && NAMES.contains(&&*item.filter)
 }
 
 fn agree(expected_items: &Item, actual_items: &Item) -> bool {

@@ -3,22 +3,24 @@
 
 use kraft_diagnosis::{Evidence, ExpertItem};
 use kraft_net::{NamedBroker, PduKind};
-use kraft_protocol::bytes::{ExpertInfo, FieldNode, FieldValue, Tape, payload};
+use kraft_protocol::bytes::{ExpertInfo, FieldId, FieldNode, FieldValue, FoundValue, Tape, payload};
 use kraft_protocol::decode::records::{RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID, sasl};
 use kraft_protocol::schema::FilterValue::{Bytes, Duration, Frame, Int, Present, Text, Uuid};
 use kraft_protocol::schema::messages::FIND_COORDINATOR_REQUEST;
-use kraft_protocol::schema::subject::{subject_of, values_outside_records};
 use kraft_protocol::schema::values::ValueNames;
-use kraft_protocol::schema::{self, ErrorCodeSet, FieldSubject, FilterId, FilterValue, generated, header};
+use kraft_protocol::schema::{
+    self, ErrorCodeSet, FilterId, FilterValue, MessageSpec, generated, header, values_outside_records,
+};
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{Direction, Name, NameKind, NameTable};
 use kraft_state::facts::HIGH_WATERMARK;
 use kraft_state::pdu::{Dissection, Pdu};
 use kraft_state::{CopyStatus, Timing};
+use smallvec::SmallVec;
 use textwrap::{Options, WordSplitter};
 
-use self::Visibility::{ByName, Hidden, IfReferenced, Shown};
+use self::Visibility::{ByName, Hidden, Shown};
 use super::Analysis;
 use super::info::write_info_line;
 
@@ -32,9 +34,6 @@ const REMEDY_WIDTH: usize = 100;
 pub enum Visibility {
     /// Always.
     Shown,
-    /// Only while a filter or column names it. This is for the topics and partitions after the first, of which a message
-    /// may have thousands.
-    IfReferenced,
     /// Never, but exports of the whole tree have it.
     Hidden,
     /// Never, not even in exports of the whole tree. The field is only added if a filter, a column or `-e` names it.
@@ -72,17 +71,40 @@ pub struct AnnotatedPdu<'a> {
     pub analysis: &'a Analysis,
 }
 
-/// The subjects that have occurred in a message so far.
-#[derive(Default)]
-struct SeenSubjects([bool; FieldSubject::ALL.len()]);
+/// The value of `kraft.topic_partition`. Any name that Kafka accepts fits without an allocation.
+type PartitionName = SmallVec<[u8; 512]>;
 
-impl SeenSubjects {
-    /// Records a value of the subject, and returns its visibility.
-    fn insert(&mut self, subject: FieldSubject) -> Visibility {
-        let has_occurred = std::mem::replace(&mut self.0[subject as usize], true);
-        if has_occurred { IfReferenced } else { Shown }
+/// Numbers that keep their own filter, but have another name in all other messages. Each is repeated under that name.
+pub const REPEATED_FIELDS: [(FieldId, FilterId); 6] = {
+    use kraft_protocol::schema::messages::*;
+    const fn repeat(message: &MessageSpec, field: &str, filter: &str) -> (FieldId, FilterId) {
+        (message.id_of(field), FilterId::named(filter))
     }
-}
+    [
+        repeat(
+            &ADD_PARTITIONS_TO_TXN_REQUEST,
+            "V3AndBelowProducerId",
+            "kraft.producer_id",
+        ),
+        repeat(
+            &ADD_PARTITIONS_TO_TXN_REQUEST,
+            "V3AndBelowProducerEpoch",
+            "kraft.producer_epoch",
+        ),
+        repeat(
+            &OFFSET_COMMIT_REQUEST,
+            "GenerationIdOrMemberEpoch",
+            "kraft.generation_id",
+        ),
+        repeat(
+            &TXN_OFFSET_COMMIT_REQUEST,
+            "GenerationIdOrMemberEpoch",
+            "kraft.generation_id",
+        ),
+        repeat(&PARTITION_RECORD, "Leader", "kraft.leader_id"),
+        repeat(&PARTITION_CHANGE_RECORD, "Leader", "kraft.leader_id"),
+    ]
+};
 
 impl<'a> AnnotatedPdu<'a> {
     /// Writes the text of the Info column.
@@ -124,9 +146,14 @@ impl<'a> AnnotatedPdu<'a> {
         match (node.id, node.value) {
             (HIGH_WATERMARK, _) => {
                 let lags = &self.analysis.state.partitions.lags;
-                sink.offer(generated::LAG, Shown, || {
+                sink.offer(generated::FETCH_LAG, Shown, || {
                     lags.get(self.dissection.id?, node.range.at).map(Int)
                 });
+            }
+            (id, Some(FieldValue::Int(number))) => {
+                if let Some((_, filter)) = REPEATED_FIELDS.iter().find(|(field, _)| *field == id) {
+                    sink.offer(*filter, Hidden, || Some(Int(number)));
+                }
             }
             (_, Some(FieldValue::Uuid | FieldValue::Bytes { .. } | FieldValue::Hidden { .. })) => {
                 self.list_fields_of_bytes(node, sink);
@@ -145,7 +172,10 @@ impl<'a> AnnotatedPdu<'a> {
                     sink.add(generated::UUID, Shown, Text(kafka_uuid(id).as_bytes()));
                 }
                 if node.spec().names == ValueNames::TopicIds {
-                    self.offer_name(FieldSubject::Topic.filter(), Shown, Uuid(id), sink);
+                    if sink.wants(FilterId::TOPIC, Shown) {
+                        self.analysis
+                            .read_topic_name(id, |name| sink.add(FilterId::TOPIC, Shown, Text(name)));
+                    }
                     sink.offer(generated::EVIDENCE, Shown, || {
                         let (_, source) = self.names().topic_name(id)?;
                         self.analysis.state.capture.pdus.frame(source).map(Frame)
@@ -161,9 +191,40 @@ impl<'a> AnnotatedPdu<'a> {
         }
     }
 
-    fn offer_name(&self, filter: FilterId, visibility: Visibility, value: FilterValue, sink: &mut impl FieldSink) {
-        if sink.wants(filter, visibility) {
-            self.read_name(value, |name| sink.add(filter, visibility, Text(name)));
+    /// The partitions whose indexes are direct children of a node, each as `orders-1`. `topic` is the name or the id of their
+    /// topic. A struct whose own filter is `kraft.topic_partition` has one, unless it is cut off.
+    pub fn partitions_in(&self, node: &FieldNode, topic: Option<FoundValue>) -> impl Iterator<Item = PartitionName> {
+        let indexes = node
+            .children()
+            .fields()
+            .filter(|child| child.spec().filter == Some(FilterId::PARTITION));
+        indexes.filter_map(move |child| match child.value? {
+            FieldValue::Int(index) => Some(self.partition_name(topic?, index)),
+            _ => None,
+        })
+    }
+
+    fn partition_name(&self, topic: FoundValue, index: i64) -> PartitionName {
+        let mut name = match topic.uuid() {
+            Some(id) => self
+                .analysis
+                .read_topic_name(id, PartitionName::from_slice)
+                .unwrap_or_else(|| kafka_uuid(id).as_bytes().into()),
+            None => topic.payload().into(),
+        };
+        name.push(b'-');
+        name.extend_from_slice(itoa::Buffer::new().format(index).as_bytes());
+        name
+    }
+
+    /// Lists the [partitions in a node](Self::partitions_in) that have no struct of their own, as in an array of indexes.
+    pub fn list_partitions(&self, node: &FieldNode, topic: Option<FoundValue>, sink: &mut impl FieldSink) {
+        let may_have_indexes =
+            !header::is_framing(node.id.message) && node.spec().filter != Some(FilterId::TOPIC_PARTITION);
+        if may_have_indexes && sink.wants(FilterId::TOPIC_PARTITION, Hidden) {
+            for name in self.partitions_in(node, topic) {
+                sink.add(FilterId::TOPIC_PARTITION, Hidden, Text(&name));
+            }
         }
     }
 
@@ -172,10 +233,15 @@ impl<'a> AnnotatedPdu<'a> {
         let AnnotatedPdu {
             dissection, analysis, ..
         } = *self;
-        let wants_subject = |subject: &FieldSubject| sink.wants(subject.filter(), Shown);
-        if FieldSubject::ALL.iter().any(wants_subject) || sink.wants(generated::TOPIC_NAME, ByName) {
-            self.list_subjects(sink);
+        if sink.wants(generated::ERROR, Shown) {
+            self.list_errors(sink);
         }
+        if sink.wants(FilterId::GROUP_ID, Shown) || sink.wants(FilterId::TRANSACTIONAL_ID, Shown) {
+            self.list_implied_ids(sink);
+        }
+        sink.offer(generated::IDLE, Shown, || {
+            analysis.state.is_idle(dissection.id?).then_some(Present)
+        });
 
         let (direction, link) = match dissection.direction {
             Direction::Request => (generated::REQUEST, generated::RESPONSE_IN),
@@ -217,38 +283,24 @@ impl<'a> AnnotatedPdu<'a> {
         }
     }
 
-    /// Repeats errors, topics, partitions, groups and transactions under the filter names that all messages share.
-    fn list_subjects(&self, sink: &mut impl FieldSink) {
-        let mut seen = SeenSubjects::default();
-        let mut errors = ErrorCodeSet::default();
-        for (id, at, len, value) in values_outside_records(self.tape.events()) {
-            let Some(field) = schema::field(id) else { continue };
-            let Some(subject) = subject_of(field) else { continue };
-            let bytes = payload(self.pdu.captured, at, len, value.prefix());
-            let value = match (value, bytes.first_chunk()) {
-                (FieldValue::Int(number), _) => Int(number),
-                (FieldValue::Text { .. }, _) => Text(bytes),
-                (FieldValue::Uuid, Some(id)) => Uuid(*id),
-                _ => continue,
-            };
-
-            let filter = subject.filter();
-            let visibility = seen.insert(subject);
-            match (subject, value) {
-                // Each error code is listed only once, and success not at all.
-                (FieldSubject::Error, Int(code)) => sink.offer(filter, Shown, || errors.insert(code).then_some(value)),
-                // `list_fields_of_bytes` adds the topic name, below the topic id.
-                (_, Uuid(_)) => {}
-                _ if field.filter == Some(filter) => {}
-                _ => sink.offer(filter, visibility, || Some(value)),
-            }
-            if subject == FieldSubject::Topic && field.filter != Some(generated::TOPIC_NAME) {
-                self.offer_name(generated::TOPIC_NAME, ByName, value, sink);
+    /// Lists each error code of the message once, and success not at all.
+    fn list_errors(&self, sink: &mut impl FieldSink) {
+        let mut seen = ErrorCodeSet::default();
+        for (id, _, _, value) in values_outside_records(self.tape.events()) {
+            let FieldValue::Int(code) = value else { continue };
+            if schema::field(id).is_some_and(|field| field.filter == Some(FilterId::ERROR_CODE)) && seen.insert(code) {
+                sink.add(generated::ERROR, Shown, Int(code));
             }
         }
-        for (subject, id) in self.analysis.implied_ids(self.dissection) {
+    }
+
+    fn list_implied_ids(&self, sink: &mut impl FieldSink) {
+        /// A group id and a transactional id. Only FindCoordinator has more, and possibly thousands.
+        const MAX_SHOWN: usize = 2;
+        for (index, (filter, id)) in self.analysis.implied_ids(self.dissection).enumerate() {
             let id = self.names().bytes(id);
-            sink.offer(subject.filter(), seen.insert(subject), || Some(Text(&id)));
+            let visibility = if index < MAX_SHOWN { Shown } else { Hidden };
+            sink.offer(filter, visibility, || Some(Text(&id)));
         }
     }
 
@@ -339,7 +391,7 @@ impl Analysis {
 
     /// The group ids and transactional ids that a message is about, but does not have under their common filter names.
     /// These are the ids in the request of a response, and the keys of a FindCoordinator request.
-    pub fn implied_ids(&self, dissection: &Dissection) -> impl Iterator<Item = (FieldSubject, Name)> {
+    pub fn implied_ids(&self, dissection: &Dissection) -> impl Iterator<Item = (FilterId, Name)> {
         let is_lookup = dissection
             .body
             .is_some_and(|body| body.id == FIND_COORDINATOR_REQUEST.id);
@@ -348,8 +400,8 @@ impl Analysis {
             .into_iter()
             .flat_map(|request| self.state.connections.request_ids.of_request(request));
         ids.map(|id| match id.kind() {
-            NameKind::Group => (FieldSubject::Group, id),
-            _ => (FieldSubject::Transaction, id),
+            NameKind::Group => (FilterId::GROUP_ID, id),
+            _ => (FilterId::TRANSACTIONAL_ID, id),
         })
     }
 
@@ -361,17 +413,11 @@ impl Analysis {
         self.state.latency.timings.get(id)
     }
 
-    /// The first topic id in a message that has no name.
-    pub fn unnamed_topic_id(&self, pdu: &Pdu, tape: &Tape) -> Option<[u8; 16]> {
-        topic_ids(pdu, tape).find(|id| self.read_topic_name(*id, |_| ()).is_none())
-    }
-
     /// Calls `read` with the name of a topic id. This takes a closure because the name is borrowed from the name table.
     /// Returns `None` if the name is unknown.
     pub fn read_topic_name<T>(&self, id: [u8; 16], read: impl FnOnce(&[u8]) -> T) -> Option<T> {
-        let names = self.state.topic_names();
-        match names.topic_name(id) {
-            Some((name, _)) => Some(read(&names.bytes(name))),
+        match self.state.topic_names().topic_text(id) {
+            Some(name) => Some(read(&name)),
             None if id == METADATA_TOPIC_ID => Some(read(METADATA_TOPIC)),
             None => None,
         }

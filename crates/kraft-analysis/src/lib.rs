@@ -34,7 +34,7 @@ mod violations;
 pub use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
 pub use events::TlsSegment;
 pub use fired::RuleWords;
-pub use generated::{AnnotatedPdu, FieldSink, Visibility, topic_ids};
+pub use generated::{AnnotatedPdu, FieldSink, REPEATED_FIELDS, Visibility, topic_ids};
 pub use info::{write_info, write_info_line};
 pub use kraft_state::pdu::{Dissection, Pass, Pdu};
 pub use options::{AnalysisOptions, AnalysisScope};
@@ -86,6 +86,7 @@ impl Analysis {
         analysis.set_scope(options.scope);
         analysis.batches.checks_all_records = options.verifies_all_records;
         analysis.state.cluster.assumed_timeout = options.session_timeout;
+        analysis.state.names.listed_topics = options.topic_names;
         let capture = &mut analysis.state.capture;
         capture.ports = options.ports;
         capture.coverage.frontend = options.frontend;
@@ -99,6 +100,7 @@ impl Analysis {
         self.engine.depth = scope.depth;
         self.state.latency.is_skipped = scope.skips_latency;
         self.state.groups.skips_histories = scope.skips_group_histories;
+        self.state.connections.skips_idle = scope.skips_idle;
     }
 
     /// The parts of the analysis that run.
@@ -107,6 +109,7 @@ impl Analysis {
             depth: self.engine.depth,
             skips_latency: self.state.latency.is_skipped,
             skips_group_histories: self.state.groups.skips_histories,
+            skips_idle: self.state.connections.skips_idle,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use kraft_diagnosis::AnalysisDepth;
 use kraft_net::ports::Ports;
-use kraft_protocol::util::TimeDelta;
+use kraft_protocol::util::{TimeDelta, TopicList};
 use kraft_state::Frontend;
 
 /// The settings of an [`Analysis`](super::Analysis). By default, it collects everything that a report needs.
@@ -10,6 +10,8 @@ use kraft_state::Frontend;
 pub struct AnalysisOptions {
     /// The ports on which the user expects Kafka.
     pub ports: Ports,
+    /// The user's names for topic ids.
+    pub topic_names: TopicList,
     /// The user's `broker.session.timeout.ms`. If it is `None`, Kafka's default is assumed.
     pub session_timeout: Option<TimeDelta>,
     /// Whether a report checks the records of all batches, and not only of a sample.
@@ -35,6 +37,8 @@ pub struct AnalysisScope {
     pub skips_latency: bool,
     /// Whether the states and lags of groups over time are left out. Only charts show them.
     pub skips_group_histories: bool,
+    /// Whether idle exchanges are not recognized. Only the field `kraft.idle` shows them.
+    pub skips_idle: bool,
 }
 
 impl AnalysisScope {
@@ -43,5 +47,6 @@ impl AnalysisScope {
         depth: AnalysisDepth::MessageRules,
         skips_latency: true,
         skips_group_histories: true,
+        skips_idle: true,
     };
 }

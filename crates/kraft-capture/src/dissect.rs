@@ -3,11 +3,11 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use kraft_analysis::{Analysis, Dissection, IncomingSegment, Pass, Pdu, SegmentProtocol, TlsSegment};
+use kraft_analysis::{Analysis, Dissection, IncomingSegment, Pass, Pdu, SegmentProtocol, TlsSegment, topic_ids};
 use kraft_net::tls::{record_length, record_or_junk_length};
 use kraft_net::{HEADER_TO_CLIENT_ID, PduLength, Route, Segment, Side, pdu_length, proxy, starts_with_http_request};
 use kraft_protocol::bytes::Tape;
-use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::decode::{METADATA_TOPIC_ID, RecordsWanted};
 use kraft_protocol::util::{ConnectionId, NameTable};
 
 use super::reassembly::{PartialPdu, Reassembler};
@@ -405,7 +405,10 @@ impl PduSplitter<'_, '_> {
         };
         let dissection = analysis.dissect(&pdu, Pass::First, tape);
         if name_search.is_some() && observer.shows_topics(&dissection, &pdu, analysis) {
-            if let Some(id) = analysis.unnamed_topic_id(&pdu, tape) {
+            // A later message also overrules a name that the user has listed.
+            let is_unnamed =
+                |id: &[u8; 16]| *id != METADATA_TOPIC_ID && analysis.state().names.topic_name(*id).is_none();
+            if let Some(id) = topic_ids(&pdu, tape).find(is_unnamed) {
                 analysis.set_final_names(name_search.take().and_then(|search| search(id, pdu.frame.frame)));
             }
         }

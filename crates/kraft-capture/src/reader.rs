@@ -84,6 +84,7 @@ pub fn baseline(path: impl AsRef<Path>) -> io::Result<Baseline> {
 pub struct Reader<'a> {
     sources: Vec<CaptureSource<'a>>,
     key_logs: Vec<PathBuf>,
+    topic_lists: Vec<PathBuf>,
     options: AnalysisOptions,
     mask: Option<NameMasker>,
     record_filter: RecordFilter,
@@ -122,6 +123,13 @@ impl<'a> Reader<'a> {
     /// In a stream, they only apply from the position of their block on.
     pub fn keys(mut self, key_log: impl AsRef<Path>) -> Self {
         self.key_logs.push(key_log.as_ref().to_owned());
+        self
+    }
+
+    /// Adds a file with the output of `kafka-topics.sh --describe`, for the topic ids whose names are not in the captures.
+    /// Reading fails if the file has no topic id.
+    pub fn topic_names(mut self, file: impl AsRef<Path>) -> Self {
+        self.topic_lists.push(file.as_ref().to_owned());
         self
     }
 
@@ -182,7 +190,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Limits [`records`](Reader::records) and [`write_messages`](Reader::write_messages) to a topic, given by its name or by
-    /// its id in Kafka's form. Call this again to add another topic.
+    /// its id in Kafka's form. They fail if it is not in the captures. Call this again to add another topic.
     pub fn topic(mut self, topic: &str) -> Self {
         self.record_filter.topics.add(topic.to_owned());
         self
@@ -235,9 +243,11 @@ impl<'a> Reader<'a> {
         // A key log in a pipe can be read only once.
         let key_logs = self.key_logs.iter().filter(|path| path.is_file()).cloned().collect();
         let ports = self.options.ports.clone();
+        let topic_names = self.options.topic_names.clone();
         let selects_by_name = self.record_filter.topics.has_names();
 
         Box::new(move |id, frame| {
+            let is_listed = topic_names.get(id).is_some();
             let names = sources.and_then(|sources| {
                 let mut reader = Reader {
                     sources,
@@ -245,9 +255,10 @@ impl<'a> Reader<'a> {
                     ..Reader::default()
                 };
                 reader.options.ports = ports;
+                reader.options.topic_names = topic_names;
                 reader.read_names(&mut notify)
             });
-            if names.is_err() && selects_by_name {
+            if names.is_err() && selects_by_name && !is_listed {
                 notify(NameSearchEvent::Warning(describe_first_unnamed_topic(id, frame)));
             }
             names.ok().map(Box::new)
@@ -399,6 +410,7 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// Fails in the same cases as [`report`].
     pub fn start(mut self) -> io::Result<IncrementalReader<'a>> {
+        self.options.scope.skips_idle = true;
         let mut tap = UnfilteredTap::default();
         if self.skips_charts {
             tap.skip_charts();
@@ -425,6 +437,9 @@ impl<'a> Reader<'a> {
         }
         for path in &self.key_logs {
             secrets.add_key_log(path)?;
+        }
+        for path in &self.topic_lists {
+            self.options.topic_names.add_file(path)?;
         }
         let name_search = self.name_search();
         let mut processor = FrameProcessor::new(self.options, secrets, observer);

@@ -97,25 +97,16 @@ impl<'a> RecordReader<'a> {
         sink.observer.not_read(self.pipeline.not_read(), sink.analysis.state())
     }
 
-    /// Checks the names that were given to [`Reader::client`](crate::Reader::client). Call this after the last step.
+    /// Checks the names that were given to [`Reader::client`](crate::Reader::client) and
+    /// [`Reader::topic`](crate::Reader::topic). Call this after the last record.
     ///
     /// # Errors
-    /// [`io::ErrorKind::InvalidInput`] if a name matches no client in the captures.
-    pub fn require_known_clients(&self) -> io::Result<()> {
+    /// [`io::ErrorKind::InvalidInput`] if the captures have no such client, or were read completely and have no such topic.
+    pub fn require_known_names(&self) -> io::Result<()> {
         let sink = &self.pipeline.processor.sink;
-        sink.observer.filter.clients.require_known(sink.analysis.state())
-    }
-
-    /// Checks the names that were given to [`Reader::topic`](crate::Reader::topic). Call this after the last record.
-    ///
-    /// # Errors
-    /// [`io::ErrorKind::InvalidInput`] if the captures were read completely, and have no such topic.
-    pub fn require_known_topics(&self) -> io::Result<()> {
-        let sink = &self.pipeline.processor.sink;
-        sink.observer
-            .filter
-            .topics
-            .require_known(&self.not_read(), sink.analysis.state())
+        let filter = &sink.observer.filter;
+        filter.clients.require_known(sink.analysis.state())?;
+        filter.topics.require_known(&self.not_read(), sink.analysis.state())
     }
 
     /// Reads until there is a record. Returns `None` after the last one.
@@ -138,7 +129,7 @@ impl<'a> RecordReader<'a> {
 /// # Panics
 /// After the last record, if a part of the captures could not be read. Otherwise, a test that a record was never sent
 /// would pass on an encrypted capture. [`Reader::allow_incomplete`](crate::Reader::allow_incomplete) turns this off.
-/// Also if one of several [clients](crate::Reader::client) is not in the captures.
+/// Also if one of several [clients](crate::Reader::client) or [topics](crate::Reader::topic) is not in the captures.
 pub struct Records<'a> {
     reader: RecordReader<'a>,
     /// The record that was read to see if there is any.
@@ -154,7 +145,7 @@ impl<'a> Records<'a> {
             require_complete(&reader.not_read())?;
         }
         if first.is_none() {
-            reader.require_known_clients()?;
+            reader.require_known_names()?;
         }
         Ok(Records {
             reader,
@@ -178,7 +169,7 @@ impl Iterator for Records<'_> {
             assert_complete(&self.not_read());
         }
         if record.is_none() {
-            if let Err(error) = self.reader.require_known_clients() {
+            if let Err(error) = self.reader.require_known_names() {
                 panic!("{error}");
             }
         }

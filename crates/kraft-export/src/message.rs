@@ -9,10 +9,11 @@ use std::sync::Arc;
 use kraft_analysis::{Analysis, AnnotatedPdu, Dissection, FieldSink, Pdu, Visibility};
 use kraft_diagnosis::ExpertTarget;
 use kraft_diagnosis::checks::expert_rules;
-use kraft_protocol::bytes::{ExpertInfo, FAULT_EXPERT_INFOS, LocatedFault, Tape, TapeNode, TapeNodes};
+use kraft_protocol::bytes::{ExpertInfo, FAULT_EXPERT_INFOS, FoundValue, LocatedFault, Tape, TapeNode, TapeNodes};
 use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
 use kraft_protocol::object_tree::{DecodedField, ObjectTreeBuilder, TREE_BUDGET, Value, spec_of};
 use kraft_protocol::schema::{self, APIS, FILTER_NAMES, FilterId, FilterValue, generated};
+use kraft_protocol::summary::generic::topic_inside;
 use kraft_protocol::util::{Direction, FrameRef, Timestamp};
 
 /// A request or a response, with its fields by filter name.
@@ -33,12 +34,13 @@ use kraft_protocol::util::{Direction, FrameRef, Timestamp};
 /// A message has all fields that are on the wire, including those of records and of the message inside an Envelope. A
 /// null field is replaced by `kraft.null`. Secrets are [`Value::Hidden`].
 ///
-/// As in a display filter, a message has `kraft.request` or `kraft.response`, and the short names `kraft.topic`,
-/// `kraft.partition`, `kraft.group`, `kraft.key`, `kraft.value` and `kraft.offset` work.
+/// As in a display filter, a message has `kraft.request` or `kraft.response`, and aliases such as `kraft.group` and
+/// `kraft.key` work.
 ///
 /// A message also has generated fields such as `kraft.error`, `kraft.time` and `kraft.expert.NAME`. As in tshark
-/// without `-2`, these depend only on earlier frames. The exception is topic names: when reading a file, a topic id is
-/// resolved even if its name only appears in a later frame. The following fields never exist:
+/// without `-2`, these depend only on earlier frames. There are two exceptions: a request has the `kraft.idle` of its
+/// response, and when reading a file, a topic id is resolved even if its name only appears in a later frame.
+/// The following fields never exist:
 ///
 /// - `kraft.response_in`, `kraft.occurrences` and `kraft.last_occurrence`, which need later frames. Use
 ///   [`response`](Message::response) instead of the first.
@@ -52,7 +54,8 @@ use kraft_protocol::util::{Direction, FrameRef, Timestamp};
 ///
 /// # Panics
 /// Each method that takes a name panics if no message can have that name. Otherwise, a test with a misspelled name
-/// could never fail.
+/// could never fail. `message[name]` and [`field`](Message::field) also panic if the message has different values
+/// for the name, such as an error code for each partition.
 #[derive(Clone, PartialEq)]
 pub struct Message {
     content: Arc<MessageData>,
@@ -94,7 +97,7 @@ impl Message {
     pub fn from_pdu(dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> Message {
         let annotated = analysis.annotate(dissection, pdu, tape);
         let mut collector = FieldCollector::default();
-        collector.add_nodes(tape.nodes(pdu.captured), &annotated);
+        collector.add_nodes(tape.nodes(pdu.captured), None, &annotated);
         annotated.list_message_fields(&mut collector);
         for finding in annotated.findings() {
             let mut text = String::new();
@@ -297,27 +300,36 @@ impl Message {
     /// Whether the message has a field with this filter name.
     #[track_caller]
     pub fn has(&self, name: &str) -> bool {
-        self.field(name).is_some()
+        self.values(name).next().is_some()
     }
 
-    /// The first value with this filter name, or `None` if there is none. `message[name]` panics in that case.
+    /// The value with this filter name, or `None` if there is none. `message[name]` panics in that case.
+    ///
+    /// # Panics
+    /// If the message has different values for it, because a test would only check the first.
     #[track_caller]
     pub fn field(&self, name: &str) -> Option<&Value> {
-        self.values(name).next()
+        let mut values = self.values(name);
+        let first = values.next()?;
+        if let Some(other) = values.find(|value| *value != first) {
+            panic!(
+                "{name} has different values, such as {first} and {other}. Use values() to check all of them in {self}"
+            );
+        }
+        Some(first)
     }
 
     /// All values with this filter name.
     #[track_caller]
     pub fn values(&self, name: &str) -> impl Iterator<Item = &Value> + use<'_> {
-        let alias = generated::SHORT_NAMES.iter().find(|(short, _)| short.name() == name);
-        let name = alias.map_or(name, |(_, long)| long.name());
-        let fields = match self
-            .content
-            .fields
-            .iter()
-            .position(|(field_name, _)| field_name == name)
-        {
-            Some(first) => &self.content.fields[first..],
+        let alias = generated::ALIASES.iter().find(|(alias, _)| alias.name() == name);
+        let name = alias.map_or(name, |(_, original)| original.name());
+        let content = match &self.counterpart {
+            Counterpart::Found(response) if self.is_request() && name == generated::IDLE.name() => response,
+            _ => &self.content,
+        };
+        let fields = match content.fields.iter().position(|(field_name, _)| field_name == name) {
+            Some(first) => &content.fields[first..],
             None => {
                 assert_is_filter_name(name);
                 &[]
@@ -331,7 +343,7 @@ impl Message {
     }
 
     /// All fields with their filter names, in wire order. Generated fields about the whole message come last. As in
-    /// the packet details, `kraft.response` and `kraft.topic_name` are only listed where they are on the wire, and
+    /// the packet details, `kraft.response` is only listed where it is on the wire, and aliases,
     /// `kraft.request`, `kraft.malformed` and `kraft.time_ms` never.
     pub fn fields(&self) -> impl Iterator<Item = (&str, &Value)> {
         let listed = &self.content.fields[..self.content.listed_count];
@@ -424,21 +436,29 @@ struct FieldCollector {
 
 impl FieldCollector {
     /// Adds the fields on the tape with the generated fields that go with them, and the faults.
-    fn add_nodes(&mut self, nodes: TapeNodes, pdu: &AnnotatedPdu) {
+    /// `topic` is the one that they are about.
+    fn add_nodes<'a>(&mut self, nodes: TapeNodes<'a>, topic: Option<FoundValue<'a>>, pdu: &AnnotatedPdu) {
         for node in nodes {
             match node {
                 TapeNode::Field(field) => {
                     if let Some((filter, length)) = field.length_prefix() {
                         self.add(filter, Visibility::Shown, FilterValue::Int(length.into()));
                     }
-                    if let Some(filter) = field.filter() {
-                        self.add(filter, Visibility::Shown, field.filter_value());
+                    let topic = topic_inside(&field, topic);
+                    match field.filter() {
+                        Some(filter @ FilterId::TOPIC_PARTITION) => {
+                            let name = pdu.partitions_in(&field, topic).next().unwrap_or_default();
+                            self.add(filter, Visibility::Shown, FilterValue::Text(&name));
+                        }
+                        Some(filter) => self.add(filter, Visibility::Shown, field.filter_value()),
+                        None => {}
                     }
                     pdu.list_value_fields(&field, self);
-                    self.add_nodes(field.children(), pdu);
+                    self.add_nodes(field.children(), topic, pdu);
+                    pdu.list_partitions(&field, topic, self);
                 }
                 TapeNode::Fault(LocatedFault { field, fault, .. }) => {
-                    self.add_expert(fault.expert_info(), format!("{}: {fault}", spec_of(field).title()));
+                    self.add_expert(fault.expert_info(), format!("{}: {fault}", spec_of(field).title));
                 }
                 TapeNode::Buffer(_) => {}
             }

@@ -12,9 +12,10 @@ use kraft_net::{PduKind, Side};
 use kraft_protocol::bytes::{ExpertGroup, FieldId, FieldNode, FieldValue, LocatedFault, Severity, Tape, payload};
 use kraft_protocol::object_tree::{field_name, spec_of};
 use kraft_protocol::schema::error_codes::ErrorCode;
-use kraft_protocol::schema::subject::{self, subject_of};
 use kraft_protocol::schema::values::ValueNames;
-use kraft_protocol::schema::{self, APIS, Api, ErrorCodeSet, FieldSubject, FieldType, FilterValue, header};
+use kraft_protocol::schema::{
+    self, APIS, Api, ErrorCodeSet, FieldType, FilterId, FilterValue, header, values_outside_records,
+};
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{Direction, Name, NameKind, PduId};
 use kraft_report::NotRead;
@@ -153,8 +154,8 @@ impl<W: Write> MessageExport<W> {
     fn has_selected_topic(&mut self, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> bool {
         let topics = &mut self.filter.topics;
         let mut is_selected = false;
-        for (field, at, len, value) in subject::values_outside_records(tape.events()) {
-            if matches!(value, FieldValue::Text { .. }) && subject_of(spec_of(field)) == Some(FieldSubject::Topic) {
+        for (field, at, len, value) in values_outside_records(tape.events()) {
+            if matches!(value, FieldValue::Text { .. }) && spec_of(field).filter == Some(FilterId::TOPIC) {
                 is_selected |= topics.selects(payload(pdu.captured, at, len, value.prefix()));
             }
         }
@@ -295,9 +296,9 @@ impl MessageLine<'_> {
     fn errors(&self) -> Vec<Cow<'static, str>> {
         let mut seen = ErrorCodeSet::default();
         let mut names = Vec::new();
-        for (id, _, _, value) in subject::values_outside_records(self.tape.events()) {
+        for (id, _, _, value) in values_outside_records(self.tape.events()) {
             let FieldValue::Int(code) = value else { continue };
-            if code != 0 && subject_of(spec_of(id)) == Some(FieldSubject::Error) && seen.insert(code) {
+            if code != 0 && spec_of(id).filter == Some(FilterId::ERROR_CODE) && seen.insert(code) {
                 let name = ErrorCode::from_code(code).map(|error| error.name.into());
                 names.push(name.unwrap_or_else(|| format!("error {code}").into()));
             }

@@ -45,6 +45,8 @@ pub(crate) struct FieldDef {
     pub default: String,
     /// True for strings that keep their int16 length in flexible versions.
     pub classic: bool,
+    /// Whether Kafka's `entityType` says that the values are names of topics.
+    pub is_topic_name: bool,
     /// The filter name, if it does not follow the general rule.
     pub filter: Option<String>,
     /// The name of an element, if it does not follow the general rule.
@@ -102,6 +104,8 @@ pub(crate) fn parse(text: &str, file: &str) -> Vec<MessageDef> {
 pub(crate) struct GeneratedDef {
     /// The filter name without `kraft.`.
     pub filter: String,
+    /// The name of its constant, if another filter has the one that follows from its name.
+    pub constant: Option<String>,
     /// The name in the protocol tree.
     pub title: String,
     /// A variant of `FilterType`, or `ErrorCode`.
@@ -114,7 +118,8 @@ pub(crate) struct GeneratedDef {
 pub(crate) fn parse_generated(text: &str) -> Vec<GeneratedDef> {
     const FILE: &str = "generated.json";
     let list: Vec<Map<String, Value>> = serde_json::from_str(text).unwrap_or_else(|error| panic!("{FILE}: {error}"));
-    let parse = |object| GeneratedDef {
+    let parse = |object: &Map<String, Value>| GeneratedDef {
+        constant: object.get("constant").and_then(Value::as_str).map(str::to_owned),
         filter: required_string(object, "filter", FILE),
         title: required_string(object, "title", FILE),
         kind: required_string(object, "type", FILE),
@@ -135,7 +140,7 @@ const MESSAGE_KEYS: &[&str] = &[
     "lowestInKafka4",
     "fields",
 ];
-/// The JSON keys that a field may have. `entityType` is only for human readers; `tagged` repeats `versions`.
+/// The JSON keys that a field may have. `tagged` repeats `versions`.
 const FIELD_KEYS: &[&str] = &[
     "name",
     "type",
@@ -232,6 +237,7 @@ fn parse_field(value: &Value, parent: &str) -> FieldDef {
             None => String::new(),
         },
         classic: flexible.is_some(),
+        is_topic_name: object.get("entityType").is_some_and(|entity| entity == "topicName"),
         filter: object.get("filter").and_then(Value::as_str).map(str::to_owned),
         element_name: object.get("element").and_then(Value::as_str).map(str::to_owned),
         fields: parse_fields(object, &location),

@@ -31,13 +31,8 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
     (&["validate_only"], "The request is only checked, and changes nothing"),
     // Errors.
     (
-        &[
-            "error_code",
-            "partition_error_code",
-            "acknowledge_error_code",
-            "topic_config_error_code",
-        ],
-        "Error code; 0 means success",
+        &["error_code"],
+        "An error code at any depth; 0 means success. To find failures, use kraft.error",
     ),
     (
         &[
@@ -81,7 +76,10 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
         "Offset in the metadata log at which the regular expression was resolved",
     ),
     // Brokers and controllers.
-    (&["broker_id"], "node.id of the broker"),
+    (
+        &["broker_id"],
+        "node.id of the broker. Metadata and FindCoordinator have kraft.node_id instead",
+    ),
     (&["node_id"], "node.id of the broker or controller"),
     (
         &["controller_id"],
@@ -155,7 +153,12 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
         "Whether connections are encrypted (SSL) and require SASL authentication",
     ),
     (
-        &["acl.host", "creation.host", "matching_acl.host"],
+        &[
+            "acl.host",
+            "creation.host",
+            "matching_acl.host",
+            "access_control_entry.host",
+        ],
         "Address of the client, or * for all",
     ),
     (
@@ -265,6 +268,15 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
         "The response comes only when the new set of voters is committed",
     ),
     // Topics and partitions.
+    (&["topic"], "Name of a topic, also if the message only has its id"),
+    (
+        &["partition"],
+        "Index of a partition in any topic of the message. For one topic, use kraft.topic_partition",
+    ),
+    (
+        &["topic_partition"],
+        "A partition with its topic, such as orders-1. An id stands for a topic whose name is unknown",
+    ),
     (
         &["topic_id"],
         "Id of the topic: a topic that is deleted and recreated gets another one",
@@ -485,7 +497,7 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
         "A producer with an older epoch is fenced; -1 if it has none",
     ),
     (
-        &["transactional_id", "v3_and_below_transactional_id"],
+        &["transactional_id"],
         "Name of the producer for transactions (transactional.id)",
     ),
     (
@@ -540,10 +552,7 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
         "How long the group waits until all members have joined again",
     ),
     (&["heartbeat_interval_ms"], "How often the member must send a heartbeat"),
-    (
-        &["member.reason", "reason"],
-        "Why the member joins or leaves, in the client's words",
-    ),
+    (&["reason"], "Why the member joins or leaves, in the client's words"),
     (&["protocol_type"], "What the group is for: consumer, connect or others"),
     (&["protocol_name"], "How the partitions are distributed"),
     (&["skip_assignment"], "The group leader has nothing to distribute"),

@@ -25,9 +25,10 @@ pub(crate) fn sort(messages: &mut [MessageDef]) {
 
 /// Generates the tables. The index of a message is its id.
 pub(crate) fn tables(messages: &[MessageDef], generated: Vec<GeneratedDef>) -> String {
-    naming::check_for_conflicts(messages);
-
-    let mut emitter = Emitter::default();
+    let mut emitter = Emitter {
+        plain_names: naming::PlainNames::new(messages),
+        ..Emitter::default()
+    };
     for (id, message) in messages.iter().enumerate() {
         emitter.emit_message(id, message);
     }
@@ -50,6 +51,7 @@ fn rank(message: &MessageDef) -> u8 {
 /// Collects the generated code.
 #[derive(Default)]
 struct Emitter {
+    plain_names: naming::PlainNames,
     /// The content of the module `parts`: statics for the fields of structs and the elements of arrays.
     parts: String,
     /// The number of statics in `parts`.
@@ -101,7 +103,8 @@ struct CurrentField<'a> {
     field: &'a FieldDef,
     is_element: bool,
     name: &'a str,
-    filter: String,
+    /// See [`naming`].
+    local_name: String,
 }
 
 impl Emitter {
@@ -121,7 +124,9 @@ impl Emitter {
         let span = descendants + 1;
         // A header is a subtree. The fields of any other message are directly below what contains it.
         let mut filter = "None".to_owned();
+        let mut title = name.as_str();
         if message.kind == "header" {
+            title = "Header";
             let index = self.add_filter(FilterEntry {
                 name: "header".to_owned(),
                 filter_type: "None",
@@ -133,7 +138,8 @@ impl Emitter {
         }
 
         let root = format!(
-            "FieldSpec {{ name: {name:?}, kind: FieldType::Struct(&super::parts::{fields}), versions: Versions::ALL, \
+            "FieldSpec {{ name: {name:?}, title: {title:?}, \
+             kind: FieldType::Struct(&super::parts::{fields}), versions: Versions::ALL, \
              nullable: Versions::NONE, tag: None, default: FieldDefault::Zero, names: ValueNames::None, \
              style: FieldStyle::Plain, content: FieldContent::Nothing, classic: false, filter: {filter}, span: {span} }}"
         );
@@ -162,13 +168,13 @@ impl Emitter {
             };
             debug_assert_eq!(self.fields.len(), position + 1 + field_type.descendants);
 
-            let filter = naming::field_filter(message, path, field);
+            let local_name = naming::local_field_name(message, path, field);
             let current = CurrentField {
                 message,
                 field,
                 is_element: false,
                 name: &field.name,
-                filter,
+                local_name,
             };
             let _ = writeln!(rows, "        {},", self.field_code(&current, &field_type));
             descendants += 1 + field_type.descendants;
@@ -189,13 +195,13 @@ impl Emitter {
         let name = naming::element_name(array);
         let element_type = self.emit_base_type(message, array, path, &name);
 
-        let filter = naming::element_filter(message, path, array);
+        let local_name = naming::local_element_name(message, path, array);
         let current = CurrentField {
             message,
             field: array,
             is_element: true,
             name: &name,
-            filter,
+            local_name,
         };
         let code = self.field_code(&current, &element_type);
         let _ = writeln!(self.parts, "    pub(super) static {element}: FieldSpec = {code};");
@@ -250,13 +256,14 @@ impl Emitter {
             value_names = self.value_names(message, field);
             content = self.content(message, field);
         }
-        let filter_type = if style == "Secret" {
-            "None"
-        } else {
-            filter_type(&field_type.code)
+        let filter_name = self.plain_names.filter_of(&current.local_name, field, is_element);
+        let filter_type = match (style, filter_name) {
+            ("Secret", _) => "None",
+            (_, naming::TOPIC_PARTITION) => "String",
+            _ => filter_type(&field_type.code),
         };
         let filter = self.add_filter(FilterEntry {
-            name: current.filter.clone(),
+            name: filter_name.to_owned(),
             filter_type,
             value_names,
             unit,
@@ -273,10 +280,12 @@ impl Emitter {
         let tag = if is_element { None } else { field.tag };
         let default = default_code(if is_element { "" } else { &field.default });
         let kind = &field_type.code;
+        let title = title(&current.local_name);
         let classic = field.classic;
         let span = 1 + field_type.descendants;
         format!(
-            "FieldSpec {{ name: {name:?}, kind: {kind}, versions: {versions}, nullable: {nullable}, tag: {tag:?}, \
+            "FieldSpec {{ name: {name:?}, title: {title:?}, kind: {kind}, \
+             versions: {versions}, nullable: {nullable}, tag: {tag:?}, \
              default: {default}, names: {value_names}, style: FieldStyle::{style}, \
              content: FieldContent::{content}, classic: {classic}, filter: Some(FilterId({filter})), span: {span} }}"
         )
@@ -498,6 +507,7 @@ fn write_generated_filters(out: &mut String, generated: Vec<GeneratedDef>, rows:
     out.push_str("pub(crate) mod generated_filters {\n    use super::FilterId;\n");
     for GeneratedDef {
         filter,
+        constant,
         title,
         kind,
         description,
@@ -508,7 +518,7 @@ fn write_generated_filters(out: &mut String, generated: Vec<GeneratedDef>, rows:
             !rows.iter().any(|row| row.contains(&name)),
             "kraft.{filter} is in generated.json, and also the name of a field on the wire. Rename one of them"
         );
-        let constant = filter.to_uppercase().replace('.', "_");
+        let constant = constant.unwrap_or_else(|| filter.to_uppercase().replace('.', "_"));
         let index = rows.len();
         let _ = writeln!(
             out,

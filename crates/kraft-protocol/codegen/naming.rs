@@ -1,10 +1,12 @@
-//! Derives filter names from Kafka's field names.
+//! Derives filter names from Kafka's field names, in two steps.
 //!
-//! A top-level field is named `field`, a field of a struct or array element `element.field`, and an element has the
-//! singular of its array. If messages use the same name for different types, the type in [`KEEPERS`] has the short
-//! name, and the others get the name of their message as a prefix.
+//! 1. The *local name* follows from the place of a field, and gives it its title. A top-level field is named `field`, a
+//!    field of a struct or array element `element.field`, and an element has the singular of its array. If messages use
+//!    the same name for different types, the type in [`KEEPERS`] has the short name, and the others get the name of their
+//!    message as a prefix.
+//! 2. The *filter name* makes a plain name, one without a prefix, match at every depth. See [`PlainNames::filter_of`].
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::definitions::{FieldDef, MessageDef, is_primitive};
 use super::overlay;
@@ -15,9 +17,7 @@ const KEEPERS: &[(&str, &str)] = &[
     ("assignment", "struct"),
     ("directory", "struct"),
     ("endpoint.port", "int"),
-    ("epoch", "int64"),
     ("fenced", "bool"),
-    ("id", "int"),
     ("in_controlled_shutdown", "bool"),
     ("leader", "int"),
     ("mechanism", "string"),
@@ -27,35 +27,139 @@ const KEEPERS: &[(&str, &str)] = &[
     ("protocol", "struct"),
     ("renewer", "struct"),
     ("topic_partitions", "array"),
-    ("type", "int"),
     ("version", "int"),
 ];
 
-/// The names that people guess, which `generated.json` declares as aliases. A struct with such a name gets the suffix
-/// `_entry`, and any other field the name of its message as a prefix.
-pub(crate) const RESERVED: [&str; 6] = ["group", "key", "offset", "partition", "topic", "value"];
+/// The names that people guess. As a local name, a struct gets the suffix `_entry`, and any other field the name of its
+/// message as a prefix.
+pub(crate) const RESERVED: [&str; 7] = [
+    "group",
+    "key",
+    "offset",
+    "partition",
+    "topic",
+    "topic_partition",
+    "value",
+];
 
-/// Fails the build if a short name is used for two types and is not in [`KEEPERS`].
-pub(crate) fn check_for_conflicts(messages: &[MessageDef]) {
-    let mut classes = HashMap::new();
-    for message in messages {
-        if matches!(message.kind.as_str(), "framing" | "header") {
-            continue;
+/// Words that mean nothing without their struct, and are therefore no plain names. At the top level, they get the name of
+/// their message as a prefix.
+///
+/// The numbers of `resource_type` and `state` differ between structs, and Wireshark knows one set of names for each filter.
+const AMBIGUOUS: [&str; 11] = [
+    "epoch",
+    "host",
+    "id",
+    "max_timestamp",
+    "metadata",
+    "name",
+    "port",
+    "resource_type",
+    "state",
+    "timestamp",
+    "type",
+];
+
+/// Plain names that describe the message itself, so that nested fields with these names mean something else.
+const OF_MESSAGE: [&str; 2] = ["client_id", "version"];
+
+/// Filter names, each with its type class and Kafka's words for it.
+const SYNONYMS: &[(&str, &str, &[&str])] = &[
+    (
+        "topic",
+        "string",
+        &[
+            "topic",
+            "topic_name",
+            "subscribed_topic_name",
+            "source_topic",
+            "sink_topic",
+            "repartition_sink_topic",
+        ],
+    ),
+    ("partition", "int", &PARTITION_INDEXES),
+    ("group_id", "string", &["group", "groups_name"]),
+    ("transactional_id", "string", &["v3_and_below_transactional_id"]),
+    (
+        "error_code",
+        "int",
+        &[
+            "partition_error_code",
+            "acknowledge_error_code",
+            "topic_config_error_code",
+        ],
+    ),
+];
+
+const PARTITION_INDEXES: [&str; 4] = ["partition", "partition_index", "partition_id", "index"];
+
+/// The filter of an array element that describes one partition. Unlike other structs, it has a value, such as `orders-1`.
+pub(crate) const TOPIC_PARTITION: &str = "topic_partition";
+
+/// The local names without a prefix, each with its type class.
+#[derive(Default)]
+pub(crate) struct PlainNames(HashSet<(String, &'static str)>);
+
+impl PlainNames {
+    /// Collects the names of all messages. Fails the build if a name is used for two types and is not in [`KEEPERS`].
+    pub(crate) fn new(messages: &[MessageDef]) -> PlainNames {
+        let mut classes = HashMap::new();
+        let mut plain = HashSet::new();
+        for message in messages {
+            if matches!(message.kind.as_str(), "framing" | "header") {
+                continue;
+            }
+            visit_short_names(&message.fields, &[], &mut |short, class| {
+                if disambiguate(message, short.to_owned(), class) != short {
+                    return;
+                }
+                let first = *classes.entry(short.to_owned()).or_insert(class);
+                assert!(
+                    first == class,
+                    "{}: {short} is {class} here and {first} elsewhere: add it to KEEPERS",
+                    message.name
+                );
+                if !short.contains('.') && !OF_MESSAGE.contains(&short) {
+                    plain.insert((short.to_owned(), class));
+                }
+            });
         }
-        visit_short_names(&message.fields, &[], &mut |short, class| {
-            let has_keeper = KEEPERS.iter().any(|(name, _)| *name == short);
-            let first = *classes.entry(short.to_owned()).or_insert(class);
-            assert!(
-                has_keeper || RESERVED.contains(&short) || first == class,
-                "{}: {short} is {class} here and {first} elsewhere: add it to KEEPERS",
-                message.name
-            );
-        });
+        PlainNames(plain)
+    }
+
+    /// The filter name, without `kraft.`, of a field or of its element. Synonyms get one name, and the `local` name loses its
+    /// prefix if the rest is a plain name of the same type.
+    pub(crate) fn filter_of<'a>(&self, local: &'a str, field: &FieldDef, is_element: bool) -> &'a str {
+        if is_element && describes_partition(field) {
+            return TOPIC_PARTITION;
+        }
+        let class = type_class(if is_element { field.base_type() } else { &field.kind });
+        // The definitions of coordinator records have no entity types.
+        if class == "string" && (field.is_topic_name || local.ends_with("_topic.name")) {
+            return "topic";
+        }
+        let word = local.rsplit('.').next().unwrap_or(local);
+        for (filter, filter_class, words) in SYNONYMS {
+            if *filter_class == class && words.contains(&word) {
+                return filter;
+            }
+        }
+        if self.0.contains(&(word.to_owned(), class)) {
+            word
+        } else {
+            local
+        }
     }
 }
 
-/// The filter name of a field, without `kraft.`. `path` contains the names of the surrounding elements and structs.
-pub(crate) fn field_filter(message: &MessageDef, path: &[String], field: &FieldDef) -> String {
+/// Whether each element of an array is about one partition of a topic. A task of Kafka Streams has an index, but no topic.
+fn describes_partition(array: &FieldDef) -> bool {
+    let is_index = |field: &FieldDef| field.kind == "int32" && PARTITION_INDEXES.contains(&&*snake_case(&field.name));
+    array.fields.iter().any(is_index) && array.fields.iter().all(|field| field.name != "SubtopologyId")
+}
+
+/// The local name of a field. `path` contains the names of the surrounding elements and structs.
+pub(crate) fn local_field_name(message: &MessageDef, path: &[String], field: &FieldDef) -> String {
     for (rule, filter) in overlay::FILTERS {
         if overlay::rule_matches(rule, &message.name, &field.name) {
             return (*filter).to_owned();
@@ -67,19 +171,20 @@ pub(crate) fn field_filter(message: &MessageDef, path: &[String], field: &FieldD
     disambiguate(message, short_field_name(path, field), type_class(&field.kind))
 }
 
-/// The filter name of an array's elements, without `kraft.`. `path` contains the names of the elements and structs
+/// The local name of an array's elements. `path` contains the names of the elements and structs
 /// around the array.
-pub(crate) fn element_filter(message: &MessageDef, path: &[String], array: &FieldDef) -> String {
+pub(crate) fn local_element_name(message: &MessageDef, path: &[String], array: &FieldDef) -> String {
     disambiguate(message, short_element_name(path, array), type_class(array.base_type()))
 }
 
-/// Adds the name of the message as a prefix if the short name is reserved, or if another type keeps it.
+/// Adds the name of the message as a prefix if the short name is reserved or ambiguous, or if another type keeps it.
 fn disambiguate(message: &MessageDef, short: String, class: &str) -> String {
     let is_reserved = RESERVED.contains(&short.as_str());
     if is_reserved && class == "struct" {
         return format!("{short}_entry");
     }
-    if is_reserved || KEEPERS.iter().any(|(name, keeper)| *name == short && *keeper != class) {
+    let is_taken = KEEPERS.iter().any(|(name, keeper)| *name == short && *keeper != class);
+    if is_reserved || is_taken || AMBIGUOUS.contains(&short.as_str()) {
         return format!("{}.{short}", snake_case(strip_message_suffix(&message.name)));
     }
     short

@@ -321,6 +321,11 @@ pub(crate) const UNITS: &[(&[&str], &str, &str)] = &[(
 pub(crate) const FILTERS: &[(&str, &str)] = &[
     ("RequestHeader.RequestApiKey", "api_key"),
     ("RequestHeader.RequestApiVersion", "api_version"),
+    // Everywhere else, `resource.resource_type` has the numbers of config resources.
+    (
+        "DescribeAclsResponse.ResourceType",
+        "describe_acls.resource.resource_type",
+    ),
     // All newer records call this field `GroupId`.
     ("LegacyOffsetCommitKey.Group", "group_id"),
     ("OffsetCommitKey.Group", "group_id"),

@@ -89,9 +89,9 @@ fn of_elections() -> String {
     format!("kraft.api_key in {{{first}..{last}}}")
 }
 
-/// The filter for the Fetch requests of a node, in any version.
+/// The filter for the requests that a node sends as a replica. Responses such as DescribeQuorum list the ids of all nodes.
 pub(crate) fn of_replica(id: i32) -> String {
-    format!("kraft.replica_id == {id} or kraft.replica_state.replica_id == {id}")
+    format!("(kraft.request and kraft.replica_id == {id})")
 }
 
 /// The filter for the packets of a server. Returns `None` unless its host is an IP address.

@@ -182,7 +182,7 @@ impl LabelSet {
 
     /// Whether the set has a topic whose id the capture does not show.
     fn lacks_topic_ids(&self, state: &State) -> bool {
-        let mut with_id: HashSet<Name> = state.names.topics_with_id().collect();
+        let mut with_id: HashSet<Name> = state.names.topics_with_id();
         with_id.extend(state.names.topic_placeholders());
         !self.topics.is_subset(&with_id)
     }

@@ -7,7 +7,8 @@ use kraft_protocol::util::{Name, NameKind, NameTable, RedactableText, TextSink};
 const MAX_IDS_LISTED: usize = 10;
 
 /// How to get a complete answer.
-pub(crate) const REMEDY: &str = "To capture the names, run kafka-topics.sh --describe at the start of the capture. Or select the id that it shows like a topic";
+pub(crate) const REMEDY: &str = "Save the output of kafka-topics.sh --describe, and add --topic-names FILE (Wireshark: the \
+    preference kraft.topic_names). Or select the id like a topic";
 
 /// Says that the traffic of the topic ids with these placeholders was skipped.
 pub(crate) fn describe(placeholders: &[Name], names: &NameTable) -> RedactableText {

@@ -80,6 +80,7 @@ impl State {
         self.connections.copies.keep_only(needed);
         self.partitions.appends.keep_only(needed);
         self.connections.request_ids.keep_only(needed);
+        self.connections.idle_responses.clear();
         self.partitions.lags = FetchLags::default();
         self.latency.timings = Timings::default();
         self.timeline.changes.evict_pdus();

@@ -204,18 +204,24 @@ pub(crate) struct ExportInput {
     pub port: Vec<u16>,
 
     #[command(flatten)]
-    pub keys: KeyOptions,
+    pub auxiliary: AuxiliaryFiles,
 }
 
-/// The option `--keys`, which all subcommands that read existing captures share.
+/// The files that help to read an existing capture.
 #[derive(Debug, Args)]
-pub(crate) struct KeyOptions {
+pub(crate) struct AuxiliaryFiles {
     /// Decrypt TLS with this key log; repeatable
     ///
     /// The file has the format of SSLKEYLOGFILE. If the capture comes from a pipe, keys that are appended to the file
     /// later are used, too. TLS secrets that are embedded in a pcapng file are used without this option.
     #[arg(long, value_name = "KEYLOG")]
     pub keys: Vec<PathBuf>,
+
+    /// Name topic ids with the output of kafka-topics.sh --describe; repeatable
+    ///
+    /// New clients send only topic ids, so a short capture may lack the names. Names in the capture take precedence.
+    #[arg(long, value_name = "FILE")]
+    pub topic_names: Vec<PathBuf>,
 }
 
 /// The arguments of `kraftshark messages`.
@@ -271,7 +277,7 @@ pub(crate) struct ExtractArguments {
     pub analysis: AnalysisOptions,
 
     #[command(flatten)]
-    pub keys: KeyOptions,
+    pub auxiliary: AuxiliaryFiles,
 }
 
 /// The arguments of `kraftshark records`.
@@ -362,7 +368,7 @@ pub(crate) struct ReportArguments {
     pub follow: bool,
 
     #[command(flatten)]
-    pub keys: KeyOptions,
+    pub auxiliary: AuxiliaryFiles,
 }
 
 /// The options of all subcommands that print a report.
@@ -614,7 +620,7 @@ mod tests {
             section(&report, Man::render_description_section),
             section(&report, Man::render_options_section),
             section(&capture, Man::render_description_section).replace(".SH DESCRIPTION", ".SH CAPTURE"),
-            ".PP\nThe options above apply, except \\-\\-follow and \\-\\-keys.\n".to_owned(),
+            ".PP\nThe options above apply, except \\-\\-follow, \\-\\-keys and \\-\\-topic\\-names.\n".to_owned(),
             section(&capture, Man::render_options_section).replace(".SH OPTIONS\n", ""),
             subcommand_section("records"),
             subcommand_section("messages"),

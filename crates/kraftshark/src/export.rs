@@ -117,7 +117,7 @@ pub(crate) fn run(
         pipe::catch_interrupts()?;
     }
     let mut bar = DelayedBar::new("");
-    let mut reader = reader_of(&input.files, &input.keys)?.on_name_search(move |event| match event {
+    let mut reader = reader_of(&input.files, &input.auxiliary)?.on_name_search(move |event| match event {
         NameSearchEvent::Progress(progress) => bar.update((progress.position, progress.size)),
         NameSearchEvent::Warning(text) => print_message(text),
     });

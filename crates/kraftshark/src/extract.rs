@@ -35,16 +35,20 @@ pub(crate) fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
     let file = create_beside(path)?;
 
     let mut bar = DelayedBar::new("");
-    let reader =
-        with_options(reader_of(&arguments.files, &arguments.keys)?, &arguments.analysis).on_progress(move |progress| {
-            bar.update((progress.position, progress.size));
-            if pipe::was_interrupted() {
-                return ControlFlow::Break(());
-            }
-            ControlFlow::Continue(())
-        });
+    let reader = reader_of(&arguments.files, &arguments.auxiliary)?;
+    let reader = with_options(reader, &arguments.analysis).on_progress(move |progress| {
+        bar.update((progress.position, progress.size));
+        if pipe::was_interrupted() {
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue(())
+    });
     let extract = reader.extract(&target, BufWriter::new(&file))?;
-    let written = diagnose(with_options(Reader::new().file(file.path()), &arguments.analysis))?;
+    let mut written = Reader::new().file(file.path());
+    for names in &arguments.auxiliary.topic_names {
+        written = written.topic_names(names);
+    }
+    let written = diagnose(with_options(written, &arguments.analysis))?;
     let size = file.as_file().metadata()?.len();
     file.persist_noclobber(path)
         .map_err(|failure| creation_error(path, &failure.error))?;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use kraft_capture::Reader;
 
-use crate::arguments::KeyOptions;
+use crate::arguments::AuxiliaryFiles;
 use crate::messages::open;
 use crate::pipe::Pipe;
 
@@ -13,11 +13,14 @@ use crate::pipe::Pipe;
 ///
 /// # Errors
 /// If the list has a mistake, or a named pipe cannot be opened.
-pub(crate) fn reader_of<'a>(files: &[PathBuf], options: &KeyOptions) -> io::Result<Reader<'a>> {
+pub(crate) fn reader_of<'a>(files: &[PathBuf], options: &AuxiliaryFiles) -> io::Result<Reader<'a>> {
     check_files(files)?;
     let mut reader = Reader::new();
     for key_log in &options.keys {
         reader = reader.keys(key_log);
+    }
+    for file in &options.topic_names {
+        reader = reader.topic_names(file);
     }
     for file in files {
         reader = if is_stdin(file) {

@@ -127,7 +127,8 @@ fn run_capture(arguments: CaptureArguments) -> io::Result<ExitCode> {
         files: vec![arguments.file],
         options: arguments.options,
         follow: false,
-        keys: arguments::KeyOptions {
+        auxiliary: arguments::AuxiliaryFiles {
+            topic_names: Vec::new(),
             keys: Vec::from_iter(outcome.separate_keys),
         },
     };

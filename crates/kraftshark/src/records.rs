@@ -36,8 +36,7 @@ pub(crate) fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
     export::run(&arguments.input, if_empty, |reader| {
         let mut reader = with_filter(reader, arguments).start_records()?;
         let count = print_records(&mut reader, is_live(&arguments.input))?;
-        reader.require_known_clients()?;
-        reader.require_known_topics()?;
+        reader.require_known_names()?;
         Ok(ExportSummary {
             has_lines: count > 0,
             not_read: reader.not_read(),

@@ -215,7 +215,7 @@ void kraft_register_reports(void);
 void kraft_warn_of_unfilled_fields(int protocol);
 void kraft_warn_of_builtin_details(void);
 void kraft_file_opened(const range_t *controller_ports, const range_t *tls_ports, guint32 session_timeout_ms,
-    gboolean verifies_all_records, gboolean reassembles);
+    gboolean verifies_all_records, gboolean reassembles, const char *topic_names_file);
 void kraft_set_schema_folder(const char *folder);
 gboolean kraft_is_avro_referenced(void);
 void kraft_add_builtin_port(guint16 port);
@@ -255,6 +255,7 @@ gboolean kraft_exports_objects(void);
 void kraft_reference_field(int hf);
 void kraft_set_generated(proto_item *item);
 void kraft_set_hidden(proto_item *item);
+void kraft_depend_on(packet_info *pinfo, guint32 frame);
 void kraft_prepend_info(column_info *columns, const char *text);
 dissector_handle_t kraft_find_subdissector(const kraft_pdu *pdu, const char *topic, gboolean is_key);
 void kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start,

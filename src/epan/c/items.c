@@ -13,6 +13,16 @@ kraft_set_hidden(proto_item *item)
     proto_item_set_hidden(item);
 }
 
+void
+kraft_depend_on(packet_info *pinfo, guint32 frame)
+{
+#if KRAFT_WIRESHARK >= 402
+    mark_frame_as_depended_upon(pinfo->fd, frame);
+#else
+    mark_frame_as_depended_upon(pinfo, frame);
+#endif
+}
+
 /* Puts a text at the start of the Info column, if that is needed. */
 void
 kraft_prepend_info(column_info *columns, const char *text)

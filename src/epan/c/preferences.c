@@ -11,6 +11,8 @@ kraft_preferences kraft_prefs = {
     .schema_folder = "",
 };
 
+static const char *topic_names_file = "";
+
 void
 kraft_register_preferences(void)
 {
@@ -40,6 +42,8 @@ kraft_register_preferences(void)
         "Keys and values with the prefix of a Schema Registry are decoded with the file ID.avsc in this folder, where ID is "
         "their schema id.",
         &kraft_prefs.schema_folder);
+    prefs_register_filename_preference(module, "topic_names", "File with topic names",
+        "The output of kafka-topics.sh --describe, for topic ids whose names are not in the capture.", &topic_names_file, FALSE);
 }
 
 /* The controller ports from the preference. */
@@ -63,7 +67,7 @@ kraft_start_analysis(void)
 {
     controller_ports = range_copy(wmem_file_scope(), prefs_get_range_value("kraft", "tcp.port"));
     kraft_file_opened(controller_ports, prefs_get_range_value("kraft", "tls.port"), kraft_prefs.session_timeout_ms,
-        kraft_prefs.verifies_all_records, kraft_prefs.desegment && does_tcp_desegment());
+        kraft_prefs.verifies_all_records, kraft_prefs.desegment && does_tcp_desegment(), topic_names_file ? topic_names_file : "");
     kraft_prefs.has_schema_folder = kraft_prefs.schema_folder && kraft_prefs.schema_folder[0] != '\0';
     kraft_set_schema_folder(kraft_prefs.has_schema_folder ? kraft_prefs.schema_folder : NULL);
 }

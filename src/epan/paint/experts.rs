@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use kraft_diagnosis::ExpertItem;
 use kraft_protocol::bytes::{ByteRange, ExpertInfo, FieldNode, LocatedFault};
-use kraft_protocol::schema::{self, FieldSpec};
+use kraft_protocol::schema;
 
 use super::painter::{ITEMS_PER_FAULT, Painter, TreeLevel};
 use crate::epan::proto_tree::Item;
@@ -57,7 +57,7 @@ impl<'p> Painter<'p> {
         };
         self.item_count += ITEMS_PER_FAULT;
         let write = |out: &mut String| {
-            let _ = write!(out, "{}: {fault}", schema::field(field).map_or("", FieldSpec::title));
+            let _ = write!(out, "{}: {fault}", schema::field(field).map_or("", |field| field.title));
         };
         match self.last_item {
             Some((last_field, item)) if last_field == field => item.add_expert(expert, write),

@@ -4,10 +4,10 @@ use std::fmt::Write;
 
 use kraft_analysis::{FieldSink, Visibility};
 use kraft_protocol::bytes::ByteRange;
-use kraft_protocol::schema::{FieldSubject, FilterId, FilterValue};
+use kraft_protocol::schema::{FilterId, FilterValue};
 use kraft_protocol::util::TimeDelta;
 
-use super::values::{escape_label, write_text_start};
+use super::values::escape_label;
 use crate::epan::frames::FrameNumbers;
 use crate::epan::proto_tree::{Item, Packet};
 
@@ -42,10 +42,6 @@ impl<'p> GeneratedItems<'p> {
             FilterValue::Duration(TimeDelta(nanos)) => item.set_value_label(filter.title(), |out| {
                 let _ = write!(out, "{:.3} ms", nanos as f64 / 1e6);
             }),
-            // The title is only "Name", which says nothing outside of a topic.
-            FilterValue::Text(name) if filter == FieldSubject::Topic.filter() && self.range == ByteRange::WHOLE_PDU => {
-                item.set_value_label("Topic", |out| write_text_start(name, out));
-            }
             FilterValue::Text(text) => escape_label(item, filter.title(), text),
             _ => {}
         }

@@ -45,7 +45,7 @@ pub(super) struct TreeLevel<'p> {
     pub(super) parent: Item<'p>,
     /// The number of bytes that offsets refer to: those of the PDU, or of a buffer of the tape.
     pub(super) captured: u32,
-    /// The name or id in the innermost struct that has one, which is mostly a topic; `None` if it is not needed.
+    /// The name or id of the topic that the children are about; `None` if there is none, or it is not needed.
     pub(super) topic: Option<FoundValue<'p>>,
 }
 

@@ -185,7 +185,7 @@ fn set_text_label(item: Item, node: &FieldNode) {
     let Some(printable) = printable_prefix(bytes) else {
         return;
     };
-    item.set_value_label(node.spec().title(), |out| {
+    item.set_value_label(node.spec().title, |out| {
         text::write_text(printable.as_bytes(), out);
         if printable.len() < bytes.len() {
             out.push_str("...");

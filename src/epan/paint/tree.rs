@@ -23,7 +23,8 @@ impl<'p> Painter<'p> {
     pub(super) fn add_message_tree(&mut self) {
         let packet = self.packet;
         let tape = self.pdu.tape;
-        self.needs_topics = packet.is_visible() || packet.needs_payloads != 0 || needs_schema_ids(packet);
+        self.needs_topics =
+            packet.needs(FilterId::TOPIC_PARTITION) || packet.needs_payloads != 0 || needs_schema_ids(packet);
         // Nothing can be skipped if something is needed that can occur anywhere, such as a fault or `kraft.null`.
         self.needs_all_nodes =
             self.needs_topics || tape.faults().next().is_some() || packet.registry.is_ubiquitous_field_referenced();
@@ -71,8 +72,12 @@ impl<'p> Painter<'p> {
         if node.value.is_some() {
             return registry.is_value_referenced(node.id);
         }
-        // A tagged field section contains fields of other messages. An element is needed if its array is.
-        node.id.message == TAGS.id || is_inner_struct(node) || registry.is_subtree_referenced(node.id, node.spec())
+        // A tagged field section contains fields of other messages.
+        if node.id.message == TAGS.id {
+            return node.count > 0;
+        }
+        // An element is needed if its array is.
+        is_inner_struct(node) || registry.is_subtree_referenced(node.id, node.spec())
     }
 
     /// Adds the item of a field, if it is needed. A body has none: its fields are directly below the protocol.
@@ -82,7 +87,12 @@ impl<'p> Painter<'p> {
         }
         let filter = node.filter().filter(|filter| self.packet.needs(*filter))?;
         let value = node.filter_value();
-        let item = values::add_field(level.parent, filter, node, value);
+        let item = if filter == FilterId::TOPIC_PARTITION {
+            let name = self.pdu.partitions_in(node, level.topic).next().unwrap_or_default();
+            level.parent.add(filter, node.range, FilterValue::Text(&name))
+        } else {
+            values::add_field(level.parent, filter, node, value)
+        };
         if self.packet.is_visible() {
             values::set_label(item, node, value, level.topic, self.pdu);
         }
@@ -108,6 +118,9 @@ impl<'p> Painter<'p> {
 
     /// Adds a field with children.
     fn add_subtree(&mut self, node: &FieldNode<'p>, mut level: TreeLevel<'p>) {
+        if self.needs_topics {
+            level.topic = summary::generic::topic_inside(node, level.topic);
+        }
         if let Some(item) = self.add_item(node, &level) {
             level.parent = item.subtree(FilterId::of(node.id));
             self.finish_item(node, item);
@@ -116,10 +129,13 @@ impl<'p> Painter<'p> {
                 return item.append_label(|out| out.push_str(" (details not shown: the tree is too large)"));
             }
         }
-        if self.needs_topics && is_inner_struct(node) {
-            level.topic = summary::generic::name_of(&node.view()).or(level.topic);
-        }
         self.add_children(node.id, node.children(), level);
+        if level.topic.is_some() {
+            let mut generated = self.generated_items(level.parent);
+            generated.limit = self.max_items.saturating_sub(self.item_count);
+            self.pdu.list_partitions(node, level.topic, &mut generated);
+            self.item_count += generated.count.min(generated.limit);
+        }
     }
 
     /// Adds a value and the fields that go with it, as far as they are needed.

@@ -17,17 +17,17 @@ pub(super) fn add_field<'p>(parent: Item<'p>, filter: FilterId, node: &FieldNode
     let field = node.spec();
     let range = covered_bytes(node);
     let write_secret = |out: &mut String| {
-        let _ = write!(out, "{}: {} bytes, not shown", field.title(), node.payload_range().len);
+        let _ = write!(out, "{}: {} bytes, not shown", field.title, node.payload_range().len);
     };
     let item = match (value, filter.spec().filter_type) {
-        (FilterValue::Null, _) => return parent.add_label(filter, range, |out| out.extend([field.title(), ": null"])),
+        (FilterValue::Null, _) => return parent.add_label(filter, range, |out| out.extend([field.title, ": null"])),
         (FilterValue::Hidden, FilterType::None) => return parent.add_label(filter, range, write_secret),
         _ => parent.add(filter, range, value),
     };
     match (value, filter.spec().unit) {
         (FilterValue::Hidden, _) => item.set_label(write_secret),
-        (FilterValue::Uuid(uuid), _) => item.set_value_label(field.title(), |out| write_uuid(field, uuid, out)),
-        (FilterValue::Int(count), Some((singular, plural))) => item.set_value_label(field.title(), |out| {
+        (FilterValue::Uuid(uuid), _) => item.set_value_label(field.title, |out| write_uuid(field, uuid, out)),
+        (FilterValue::Int(count), Some((singular, plural))) => item.set_value_label(field.title, |out| {
             let _ = write!(out, "{count} {}", if count == 1 { singular } else { plural });
         }),
         _ => {}
@@ -52,7 +52,7 @@ pub(super) fn covered_bytes(node: &FieldNode) -> ByteRange {
     }
 }
 
-/// Completes the label of a field in a visible tree. `topic` is the name in the innermost struct around it that has one.
+/// Completes the label of a field in a visible tree. `topic` is the one that the field is about.
 pub(super) fn set_label(
     item: Item,
     node: &FieldNode,
@@ -61,7 +61,9 @@ pub(super) fn set_label(
     pdu: &AnnotatedPdu,
 ) {
     let field = node.spec();
-    let title = field.title();
+    let title = field.title;
+    // epan labels an item with the title of its filter.
+    let is_synonym = || field.filter.is_some_and(|filter| filter.title() != title);
     match (value, field.kind) {
         _ if node.id.is_root() => {
             item.set_label(|out| summary::write_header(node.view(), api_of_header(node, pdu), out));
@@ -84,6 +86,14 @@ pub(super) fn set_label(
         // epan would label an empty value as missing.
         (FilterValue::Bytes([]), FieldType::Records) => item.set_label(|out| out.extend([title, ": none"])),
         (FilterValue::Bytes([]), _) => item.set_label(|out| out.extend([title, ": (empty)"])),
+        (FilterValue::Text(text), _) if is_synonym() => set_text_label(item, title, text),
+        (FilterValue::Int(number), _) if is_synonym() => item.set_value_label(title, |out| {
+            let _ = match field.names.name_of(number) {
+                Some(name) => write!(out, "{name} ({number})"),
+                None if field.names == ValueNames::ErrorCodes => write!(out, "Unknown ({number})"),
+                None => write!(out, "{number}"),
+            };
+        }),
         (FilterValue::Text(text), _) => escape_label(item, title, text),
         (FilterValue::Int(number), _) if summary::needs_explanation(field) => {
             item.append_label(|out| summary::write_explanation(field, number, out));
@@ -118,10 +128,14 @@ pub(super) fn is_produced(pdu: &AnnotatedPdu) -> bool {
 /// Escapes the label of a string, because Wireshark itself lets some characters pass that break a line.
 pub(super) fn escape_label(item: Item, title: &str, value: &[u8]) {
     if !std::str::from_utf8(value).is_ok_and(text::is_safe_to_print) {
-        item.set_value_label(title, |out| {
-            write_text_start(String::from_utf8_lossy(value).as_bytes(), out);
-        });
+        set_text_label(item, title, value);
     }
+}
+
+fn set_text_label(item: Item, title: &str, value: &[u8]) {
+    item.set_value_label(title, |out| {
+        write_text_start(String::from_utf8_lossy(value).as_bytes(), out);
+    });
 }
 
 /// Writes as much of a text from the wire as a label can show, escaped.

@@ -5,6 +5,7 @@ use std::ffi::{c_int, c_void};
 use std::ptr;
 
 use foldhash::HashMap;
+use kraft_analysis::REPEATED_FIELDS;
 use kraft_protocol::bytes::FAULT_EXPERT_INFOS;
 use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
 use kraft_protocol::decode::records::{
@@ -13,8 +14,8 @@ use kraft_protocol::decode::records::{
 use kraft_protocol::schema::messages::TAGS;
 use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{
-    FIELDS, FILTERS, FieldContent, FieldSpec, FieldSubject, FieldType, FilterId, FilterSpec, FilterType, MESSAGES,
-    METADATA_RECORDS, field_index, generated, header,
+    FIELDS, FILTERS, FieldContent, FieldSpec, FieldType, FilterId, FilterSpec, FilterType, MESSAGES, METADATA_RECORDS,
+    field_index, generated, header,
 };
 
 use crate::epan::registry::{ExpertRow, HeaderField, ReferenceFlag, RegisteredExpert, Registry};
@@ -34,7 +35,7 @@ pub(super) unsafe fn register_fields() -> &'static [sys::hf_register_info] {
     let mut fields = Vec::from_iter(FILTERS.iter().map(|filter| field_info(filter, &mut value_strings)));
     // A column then has the text of a payload, if it is printable. Filters and `-T fields` still get its bytes.
     let payloads = [RECORD_KEY, RECORD_VALUE, RECORD_HEADER_VALUE, SET_KEY, SET_VALUE];
-    for filter in with_short_names(payloads.map(FilterId::of).into()) {
+    for filter in with_aliases(payloads.map(FilterId::of).into()) {
         fields[filter.index()].hfinfo.display |= sys::BASE_SHOW_UTF_8_PRINTABLE as c_int;
     }
     // Like FRAMENUM_TYPE() in epan's proto.h: the number is passed as a pointer.
@@ -73,7 +74,7 @@ pub(super) fn build_registry(
     mark_rows: [Vec<ExpertRow>; 2],
 ) -> Registry {
     let hf = |filter: FilterId| HeaderField::new(&fields[filter.index()]);
-    let mut record_fields: Vec<HeaderField> = with_short_names(record_filters()).map(hf).collect();
+    let mut record_fields: Vec<HeaderField> = with_aliases(record_filters()).map(hf).collect();
     record_fields.extend(FAULT_EXPERT_INFOS.iter().map(|fault| experts[fault.name].hf()));
     let mut avro_fields = vec![hf(generated::AVRO), hf(generated::AVRO_FIELD)];
     avro_fields.extend(AVRO_EXPERT_INFOS.iter().map(|note| experts[note.name].hf()));
@@ -82,7 +83,7 @@ pub(super) fn build_registry(
         filters: fields,
         subtrees,
         record_fields,
-        metadata_fields: with_short_names(metadata_filters()).map(hf).collect(),
+        metadata_fields: with_aliases(metadata_filters()).map(hf).collect(),
         ubiquitous_flags: ubiquitous_flags(fields),
         field_flags: field_flags(fields),
         experts,
@@ -91,11 +92,11 @@ pub(super) fn build_registry(
     }
 }
 
-/// These filters, and their short names.
-fn with_short_names(mut filters: BTreeSet<FilterId>) -> impl Iterator<Item = FilterId> {
-    for (short, long) in generated::SHORT_NAMES {
-        if filters.contains(&long) {
-            filters.insert(short);
+/// These filters, and their aliases.
+fn with_aliases(mut filters: BTreeSet<FilterId>) -> impl Iterator<Item = FilterId> {
+    for (alias, original) in generated::ALIASES {
+        if filters.contains(&original) {
+            filters.insert(alias);
         }
     }
     filters.into_iter()
@@ -105,6 +106,8 @@ fn with_short_names(mut filters: BTreeSet<FilterId>) -> impl Iterator<Item = Fil
 fn field_flags(fields: &'static [sys::hf_register_info]) -> Vec<ReferenceFlag> {
     let flag_of = |field: &FieldSpec| match field.filter {
         _ if may_contain_message(field) => &raw const ALWAYS_REFERENCED,
+        // An id yields a name. Few filters need the id itself, so that counts among the ubiquitous fields.
+        Some(FilterId::TOPIC_ID) => &raw const fields[FilterId::TOPIC.index()].hfinfo.ref_type,
         Some(filter) => &raw const fields[filter.index()].hfinfo.ref_type,
         None => &raw const NEVER_REFERENCED,
     };
@@ -113,6 +116,9 @@ fn field_flags(fields: &'static [sys::hf_register_info]) -> Vec<ReferenceFlag> {
     // The key of a record can be a control record, and the value a metadata record. In the old formats, the value can
     // contain compressed messages, and both are repeated under the names of the current format.
     for id in [RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE] {
+        flags[field_index(id)] = &raw const ALWAYS_REFERENCED;
+    }
+    for (id, _) in REPEATED_FIELDS {
         flags[field_index(id)] = &raw const ALWAYS_REFERENCED;
     }
     flags
@@ -124,12 +130,12 @@ fn ubiquitous_flags(fields: &'static [sys::hf_register_info]) -> Vec<ReferenceFl
     filters.extend(generated::PAYLOAD_FIELDS);
     filters.extend(generated::LENGTH_FIELDS);
     filters.extend([
-        FieldSubject::Topic.filter(),
+        FilterId::TOPIC_ID,
         generated::EVIDENCE,
         generated::REMEDY,
         generated::OCCURRENCES,
         generated::LAST_OCCURRENCE,
-        generated::LAG,
+        generated::FETCH_LAG,
         generated::SASL_USER,
         generated::SASL_ERROR,
     ]);
@@ -185,7 +191,7 @@ fn metadata_filters() -> BTreeSet<FilterId> {
     let inside_records = METADATA_RECORDS.iter().flatten().flat_map(|message| message.fields());
     inside_records
         .filter_map(|field| field.filter)
-        .chain([FieldSubject::Topic.filter(), generated::EVIDENCE])
+        .chain([FilterId::TOPIC_PARTITION, generated::EVIDENCE])
         .collect()
 }
 

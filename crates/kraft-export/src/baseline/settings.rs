@@ -8,7 +8,6 @@
 
 use kraft_protocol::bytes::{FieldId, FieldValue, StructView, payload};
 use kraft_protocol::decode::CONSUMER_PROTOCOL_TYPE;
-use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::{
     ALTER_CONFIGS_REQUEST as ALTER_CONFIGS, CONSUMER_GROUP_HEARTBEAT_REQUEST as CONSUMER_HEARTBEAT,
     CREATE_PARTITIONS_REQUEST as CREATE_PARTITIONS, CREATE_TOPICS_REQUEST as CREATE_TOPICS, END_TXN_REQUEST as END_TXN,
@@ -17,7 +16,7 @@ use kraft_protocol::schema::messages::{
     OFFSET_COMMIT_REQUEST as OFFSET_COMMIT, PRODUCE_REQUEST as PRODUCE, SHARE_FETCH_REQUEST as SHARE_FETCH,
     SHARE_GROUP_HEARTBEAT_REQUEST as SHARE_HEARTBEAT, STREAMS_GROUP_HEARTBEAT_REQUEST as STREAMS_HEARTBEAT,
 };
-use kraft_protocol::schema::subject::values_outside_records;
+use kraft_protocol::schema::{MessageSpec, values_outside_records};
 use kraft_protocol::util::{Name, NameKind, NameTable};
 use kraft_protocol::views::{AnyMessage, FetchRequest, MetadataRequest, ShareFetchRequest, View};
 use smallvec::SmallVec;

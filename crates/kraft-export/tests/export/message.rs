@@ -163,7 +163,10 @@ fn a_body_is_walked_as_nested_values() {
         records.elements().count() as i64,
         records.value.as_int().expect("a count")
     );
-    assert_eq!(records[0]["Key"], request["kraft.record.key"]);
+    assert_eq!(
+        Some(&records[0]["Key"].value),
+        request.values("kraft.record.key").next()
+    );
 
     let request = registration();
     let body = request.body();
@@ -265,4 +268,28 @@ fn a_failed_assertion_prints_readable_values() {
         "1WC_j0DRQyOgymQPlPiO3w"
     );
     assert!(format!("{:?}", request.body()["Listeners"][0]).contains("+-- Port uint16 = "));
+}
+
+#[test]
+#[should_panic(expected = "Use values() to check all of them")]
+fn indexing_panics_if_a_message_has_different_values() {
+    let response = first_message("records/shop.pcap", |message| {
+        message.is_response_of("Fetch") && message.has("kraft.error")
+    });
+    // The top-level code, which comes first, is 0.
+    assert_eq!(response["kraft.error_code"], 0);
+}
+
+#[test]
+fn indexing_finds_a_nested_value_and_accepts_equal_ones() {
+    let failed = first_message("records/shop.pcap", |message| {
+        message.is_response_of("Produce")
+            && message.has("kraft.error")
+            && message.values("kraft.partition").count() == 1
+    });
+    assert_eq!(failed["kraft.error_code"], failed["kraft.error"]);
+    let healthy = first_message("records/shop.pcap", |message| {
+        message.values("kraft.error_code").count() > 1 && !message.has("kraft.error")
+    });
+    assert_eq!(healthy["kraft.error_code"], 0);
 }

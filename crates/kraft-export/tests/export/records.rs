@@ -271,8 +271,13 @@ fn a_topic_that_is_only_known_by_its_id_is_not_skipped_silently() {
     );
     let by_id = Export::of(Reader::new().stream("", &orders[..]).topic(TOPIC_ID_TEXT));
     assert_eq!((by_id.records, by_id.not_read), (all.records, Vec::new()));
-    let other_topic = Export::of(Reader::new().stream("", &capture("payments")[..]).topic("orders"));
-    assert_eq!(other_topic.not_read, [""; 0]);
+    // Here, the id has turned out to be that of another topic, so nothing was skipped.
+    let payments = capture("payments");
+    let error = Reader::new().stream("", &payments[..]).topic("orders").records().err();
+    assert_eq!(
+        error.expect("it fails").to_string(),
+        "The capture has no topic orders. The topics table lists them"
+    );
 }
 
 #[test]
@@ -367,4 +372,18 @@ fn a_schema_folder_does_not_affect_the_records_of_an_unnamed_internal_topic() {
     );
     assert!(export.records[0].payload_decoded.is_some(), "{export:?}");
     assert!(export.not_read.is_empty(), "{export:?}");
+}
+
+#[test]
+fn an_unknown_topic_is_an_error() {
+    let reader = || {
+        Reader::new()
+            .file(in_repository("captures/records/shop.pcap"))
+            .topic("ordres")
+    };
+    let error = reader().records().err().expect("there is no such topic");
+    assert_eq!(error.kind(), std::io::ErrorKind::InvalidInput);
+    let beside_known = std::panic::catch_unwind(|| reader().topic("orders").records().map(Iterator::count));
+    let panic = beside_known.expect_err("it panics after the last record");
+    assert_eq!(panic.downcast_ref(), Some(&error.to_string()));
 }

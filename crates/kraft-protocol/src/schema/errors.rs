@@ -6,6 +6,24 @@ use super::model::MessageSpec;
 use super::values::ValueNames;
 use crate::bytes::{FieldValue, StructView, TapeEvent};
 
+/// A set of error codes, as a bitmap. All codes below -1 or above 253 share the last bit.
+#[derive(Debug, Default)]
+pub struct ErrorCodeSet([u64; 4]);
+
+impl ErrorCodeSet {
+    /// Adds a code. Returns whether it is an error (not 0) that was not yet in the set.
+    #[inline]
+    pub fn insert(&mut self, code: i64) -> bool {
+        // Codes start at -1.
+        let bit = usize::try_from(code + 1).unwrap_or(usize::MAX).min(255);
+        let word = &mut self.0[bit / 64];
+        let mask = 1 << (bit % 64);
+        let is_new = *word & mask == 0;
+        *word |= mask;
+        is_new && code != 0
+    }
+}
+
 /// An error code in a message.
 #[derive(Clone, Copy, Debug)]
 pub struct ErrorCodeField {

@@ -2,11 +2,26 @@
 
 use super::model::{FieldSpec, FieldStyle, FieldType, FilterId, FilterSpec};
 use super::{FIELDS, FILTER_NAMES, FILTERS, TITLES, field_index, generated};
-use crate::bytes::{FieldId, FieldNode, FieldValue, contains_hidden};
+use crate::bytes::{FieldId, FieldNode, FieldValue, TapeEvent, contains_hidden};
 use crate::util::TimeDelta;
 use crate::util::text::bytes_equal;
 
 impl FilterId {
+    /// Any error code.
+    pub const ERROR_CODE: FilterId = FilterId::named("kraft.error_code");
+    /// Any name of a topic.
+    pub const TOPIC: FilterId = FilterId::named("kraft.topic");
+    /// Any id of a topic.
+    pub const TOPIC_ID: FilterId = FilterId::named("kraft.topic_id");
+    /// Any index of a partition.
+    pub const PARTITION: FilterId = FilterId::named("kraft.partition");
+    /// A partition with its topic.
+    pub const TOPIC_PARTITION: FilterId = FilterId::named("kraft.topic_partition");
+    /// Any group id.
+    pub const GROUP_ID: FilterId = FilterId::named("kraft.group_id");
+    /// Any transactional id.
+    pub const TRANSACTIONAL_ID: FilterId = FilterId::named("kraft.transactional_id");
+
     /// The first filter with this name. In a constant, the build fails if there is none.
     pub const fn named(name: &str) -> FilterId {
         let mut index = 0;
@@ -119,4 +134,29 @@ impl<'a> FieldNode<'a> {
             FieldValue::Null => FilterValue::Null,
         }
     }
+}
+
+/// Iterates over the values of a message, each as `(field, at, len, value)` like a [`TapeEvent::Leaf`].
+/// Records are skipped, because they are only the payload.
+#[inline]
+pub fn values_outside_records(mut events: &[TapeEvent]) -> impl Iterator<Item = (FieldId, u32, u32, FieldValue)> {
+    std::iter::from_fn(move || {
+        loop {
+            let (first, rest) = events.split_first()?;
+            match *first {
+                TapeEvent::Open {
+                    field,
+                    events: event_count,
+                    ..
+                } if super::holds_records(field) => {
+                    events = events.get(event_count as usize..)?;
+                }
+                TapeEvent::Leaf { field, at, len, value } => {
+                    events = rest;
+                    return Some((field, at, len, value));
+                }
+                _ => events = rest,
+            }
+        }
+    })
 }

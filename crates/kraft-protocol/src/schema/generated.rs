@@ -5,14 +5,12 @@ pub use super::tables::generated_filters::*;
 
 /// Marks each response. Some structs on the wire have this name, too.
 pub const RESPONSE: FilterId = FilterId::named("kraft.response");
-/// The topics of any message. Some fields on the wire have this name, too, so as one of the [`SHORT_NAMES`] it would have
-/// their values twice.
-pub const TOPIC_NAME: FilterId = FilterId::named("kraft.topic_name");
-/// Aliases that users are likely to try, such as `kraft.topic`, each with the filter that it stands for.
-pub const SHORT_NAMES: [(FilterId, FilterId); 6] = [
-    (TOPIC, FilterId::named("kraft.topic.name")),
-    (PARTITION, FilterId::named("kraft.partition_id")),
-    (GROUP, FilterId::named("kraft.group_id")),
+/// Names that users are likely to try, each with the filter that it stands for.
+pub const ALIASES: [(FilterId, FilterId); 7] = [
+    (NESTED_TOPIC_NAME, FilterId::TOPIC),
+    (TOPIC_NAME, FilterId::TOPIC),
+    (PARTITION_ID, FilterId::PARTITION),
+    (GROUP, FilterId::GROUP_ID),
     (KEY, FilterId::named("kraft.record.key")),
     (VALUE, FilterId::named("kraft.record.value")),
     (OFFSET, FilterId::named("kraft.record.offset")),

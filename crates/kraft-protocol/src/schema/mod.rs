@@ -14,16 +14,15 @@ mod filter;
 pub mod generated;
 pub mod header;
 mod model;
-pub mod subject;
 pub mod values;
 
+pub use errors::ErrorCodeSet;
 pub use feature::METADATA_VERSION;
-pub use filter::FilterValue;
+pub use filter::{FilterValue, values_outside_records};
 pub use model::{
     Api, CoordinatorRecordType, CoordinatorTopic, FieldContent, FieldDefault, FieldSpec, FieldStyle, FieldType,
     FilterId, FilterSpec, FilterType, MessageSpec, Versions,
 };
-pub use subject::{ErrorCodeSet, FieldSubject};
 pub use tables::{APIS, COORDINATOR_RECORDS, FIELDS, FILTERS, MESSAGES, METADATA_RECORDS, messages};
 
 use crate::bytes::FieldId;

@@ -143,6 +143,8 @@ pub enum FieldDefault {
 pub struct FieldSpec {
     /// Kafka's name in CamelCase. For an array element, the singular.
     pub name: &'static str,
+    /// The name in the protocol tree, such as `Broker ID`. It has Kafka's words, even if the filter has a synonym.
+    pub title: &'static str,
     /// The encoding.
     pub kind: FieldType,
     /// The versions of the message that contain the field.
@@ -193,15 +195,15 @@ impl FieldSpec {
         self.filter.map(FilterId::spec)
     }
 
+    /// Whether the field is the name or the id of a topic.
+    #[inline]
+    pub fn is_topic(&self) -> bool {
+        matches!(self.filter, Some(FilterId::TOPIC | FilterId::TOPIC_ID))
+    }
+
     /// The filter name, such as `kraft.broker_id`; `None` for a message other than a header.
     pub fn filter_name(&self) -> Option<&'static str> {
         self.filter.map(FilterId::name)
-    }
-
-    /// The name that Wireshark shows, such as `Broker ID`. Without a filter, this is Kafka's name.
-    #[inline]
-    pub fn title(&self) -> &'static str {
-        self.filter.map_or(self.name, FilterId::title)
     }
 }
 

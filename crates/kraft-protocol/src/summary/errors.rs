@@ -123,7 +123,7 @@ fn enclosing_array(message: &'static MessageSpec, ord: u16) -> Option<&'static F
 
 /// Writes the plural noun for the elements of an array: `partitions`.
 fn write_element_noun(message: &MessageSpec, array: &FieldSpec, out: &mut String) {
-    let title = array.title();
+    let title = array.title;
     if title.starts_with("Partition") {
         out.push_str("partitions");
         return;

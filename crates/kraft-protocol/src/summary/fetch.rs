@@ -12,8 +12,8 @@ use crate::decode::records::RecordTally;
 use crate::views::fetch_response::Partition;
 use crate::views::{Array, FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse, TopicView, View};
 
-/// Summarizes a Fetch request: `, replica 2, __cluster_metadata-0 at 4000 epoch 3`. If the fetch session has not
-/// changed: `, session 77 epoch 5`.
+/// Summarizes a Fetch request: `, replica 2, __cluster_metadata-0 at 4000 (current epoch 4, last fetched epoch 3)`.
+/// If the fetch session has not changed: `, session 77 epoch 5`.
 pub(crate) fn request(request: FetchRequest, context: &SummaryContext, out: &mut String) {
     let replica = request.replica_id().or_else(|| request.replica_state()?.replica_id());
     phrases::write_number("replica", replica, out);
@@ -22,8 +22,9 @@ pub(crate) fn request(request: FetchRequest, context: &SummaryContext, out: &mut
         return;
     };
     phrases::write_at(first.fetch_offset(), out);
-    if let Some(epoch) = first.last_fetched_epoch().filter(|epoch| *epoch >= 0) {
-        let _ = write!(out, " epoch {epoch}");
+    // Only replicas send the epoch of their last record. The leader fences them by the current epoch.
+    if let (Some(current), Some(last @ 0..)) = (first.current_leader_epoch(), first.last_fetched_epoch()) {
+        let _ = write!(out, " (current epoch {current}, last fetched epoch {last})");
     }
     partitions::write_more(request.topics(), out);
 }
@@ -80,8 +81,9 @@ fn write_only_partition(response: FetchResponse, context: &SummaryContext, out: 
     let Some(current) = partition.current_leader() else {
         return;
     };
-    if let (Some(leader @ 0..), Some(epoch)) = (current.leader_id(), current.leader_epoch()) {
-        phrases::write_leader(Some(leader), Some(epoch), out);
+    // Both have the default of -1 if the server does not say.
+    if current.leader_id() >= Some(0) || current.leader_epoch() >= Some(0) {
+        phrases::write_leader(current.leader_id(), current.leader_epoch(), out);
     }
 }
 

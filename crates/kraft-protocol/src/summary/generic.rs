@@ -6,10 +6,9 @@ use super::errors::{write_error_name, write_errors, write_first_error};
 use super::partition_sets::write_partitions_of;
 use super::phrases::{self, write_short};
 use super::{endpoint, feature};
-use crate::bytes::{FieldId, FieldValue, FoundValue, StructView, TapeEvent};
-use crate::schema::subject::subject_of;
+use crate::bytes::{FieldId, FieldNode, FieldValue, FoundValue, StructView};
 use crate::schema::values::{self, ValueNames, enum_name};
-use crate::schema::{self, FieldSpec, FieldStyle, FieldSubject, FieldType, MessageSpec};
+use crate::schema::{self, FieldSpec, FieldStyle, FieldType, FilterId, MessageSpec, header};
 use crate::util::NameTable;
 use crate::util::text::{bytes_equal, kafka_uuid, write_number, write_text};
 
@@ -83,7 +82,7 @@ pub fn write_incomplete_message(view: &StructView, names: &NameTable, out: &mut 
         return;
     }
     for (id, value) in view.all_values() {
-        let is_topic = schema::field(id).and_then(subject_of) == Some(FieldSubject::Topic);
+        let is_topic = schema::field(id).is_some_and(FieldSpec::is_topic);
         if is_topic && id.message == view.message() && is_set(&value) {
             out.push_str(", topic ");
             phrases::write_topic(&value, names, out);
@@ -135,8 +134,8 @@ fn write_first_array(message: &'static MessageSpec, view: &StructView, names: &N
 
     // Only the short title of a struct makes a good noun.
     const MAX_NOUN_WORDS: usize = 2;
-    if matches!(element.kind, FieldType::Struct(_)) && element.title().split(' ').count() <= MAX_NOUN_WORDS {
-        phrases::write_and_more_titles(count.into(), element.title(), array.title(), out);
+    if matches!(element.kind, FieldType::Struct(_)) && element.title.split(' ').count() <= MAX_NOUN_WORDS {
+        phrases::write_and_more_titles(count.into(), element.title, array.title, out);
     } else {
         phrases::write_and_more(count.into(), "", "", out);
     }
@@ -194,40 +193,31 @@ fn write_value(field: &FieldSpec, value: &FoundValue, names: &NameTable, out: &m
     }
 }
 
-/// The fields that give a struct a name, which the labels of nested structs repeat.
-const TOPIC_FIELDS: &[&str] = &["Topic", "TopicName", "Name", "TopicId"];
+/// How many fields at the start of a struct are searched for its topic.
+const MAX_FIELDS_BEFORE_TOPIC: usize = 4;
 
-/// How many fields at the start of a struct are searched for its name.
-const MAX_FIELDS_BEFORE_NAME: usize = 4;
-
-/// For each field in [`schema::FIELDS`], whether its name is in [`TOPIC_FIELDS`].
-static IS_TOPIC_FIELD: [bool; schema::FIELDS.len()] = {
-    let mut is_topic = [false; schema::FIELDS.len()];
-    let mut field = 0;
-    while field < is_topic.len() {
-        let name = schema::FIELDS[field].name.as_bytes();
-        let mut index = 0;
-        while index < TOPIC_FIELDS.len() {
-            is_topic[field] |= bytes_equal(TOPIC_FIELDS[index].as_bytes(), name);
-            index += 1;
-        }
-        field += 1;
-    }
-    is_topic
-};
-
-/// The topic name or id in a struct, for the labels of the structs inside it. Returns `None` if it has neither.
-pub fn name_of<'a>(view: &StructView<'a>) -> Option<FoundValue<'a>> {
-    let TapeEvent::Open { field, .. } = view.events().first()? else {
-        return None;
-    };
-    let message = schema::message(field.message)?;
-    for (ord, value) in view.leaves().take(MAX_FIELDS_BEFORE_NAME) {
-        if IS_TOPIC_FIELD[schema::field_index(message.field_id(ord))] && is_set(&value) {
-            return Some(value);
+/// The topic name, or else the topic id, among the direct fields of a struct. Returns `None` if it has neither.
+pub fn topic_of<'a>(view: &StructView<'a>) -> Option<FoundValue<'a>> {
+    let fields = schema::message(view.message())?.fields();
+    let mut id = None;
+    for (ord, value) in view.leaves().take(MAX_FIELDS_BEFORE_TOPIC) {
+        match fields[usize::from(ord)].filter {
+            Some(FilterId::TOPIC) if is_set(&value) => return Some(value),
+            Some(FilterId::TOPIC_ID) if is_set(&value) => id = Some(value),
+            _ => {}
         }
     }
-    None
+    id
+}
+
+/// The topic that the children of a node are about. `outer` is that of its parent.
+pub fn topic_inside<'a>(node: &FieldNode<'a>, outer: Option<FoundValue<'a>>) -> Option<FoundValue<'a>> {
+    if header::is_framing(node.id.message) || !matches!(node.spec().kind, FieldType::Struct(_)) {
+        return outer;
+    }
+    let own = topic_of(&node.view());
+    // A record of an internal topic is about other topics than the one that stores it.
+    if node.id.is_root() { own } else { own.or(outer) }
 }
 
 /// The fields that describe a struct, each with the label before its value.
@@ -295,9 +285,6 @@ const DESCRIPTIVE_FIELDS: &[(&str, &str)] = &[
 /// The maximum number of descriptive fields in the label of a struct.
 const MAX_DESCRIPTIVE_FIELDS: usize = 6;
 
-/// The fields that hold the index of a partition in the enclosing topic.
-const PARTITION_FIELDS: &[&str] = &["PartitionIndex", "Partition", "PartitionId", "Index"];
-
 /// Labels any struct: `orders-3`, `orders [0-2]`, `2 (host:9093)`, `orders-3, NOT_LEADER_OR_FOLLOWER (6)`. `topic` is the name or
 /// id of the enclosing topic.
 pub(crate) fn write_struct(
@@ -333,13 +320,13 @@ pub(crate) fn write_struct(
 /// Whether a struct is about one topic, or one subtopology of Kafka Streams, so that its partitions belong to that.
 fn is_topic_or_task(message: &'static MessageSpec, view: &StructView) -> bool {
     let is_subtopology = |(ord, _)| message.fields()[usize::from(ord)].name == "SubtopologyId";
-    name_of(view).is_some() || view.leaves().next().is_some_and(is_subtopology)
+    topic_of(view).is_some() || view.leaves().next().is_some_and(is_subtopology)
 }
 
 /// Writes the values of a struct's descriptive fields, in wire order.
 fn write_descriptive_fields(message: &'static MessageSpec, view: &StructView, names: &NameTable, out: &mut String) {
     let has_topic_name = |(ord, value): (u16, FoundValue)| {
-        IS_TOPIC_FIELD[schema::field_index(message.field_id(ord))] && value.text().is_some_and(|name| !name.is_empty())
+        message.fields()[usize::from(ord)].is_topic() && value.text().is_some_and(|name| !name.is_empty())
     };
     let mut shown = 0;
     for (ord, value) in view.leaves() {
@@ -374,6 +361,7 @@ struct LabelFields<'a> {
     port: Option<i64>,
     security_protocol: Option<i64>,
     node_id: Option<i64>,
+    leader_epoch: Option<i64>,
     partition: Option<i64>,
     /// Whether the struct itself contains the topic of its partition.
     has_topic: bool,
@@ -416,6 +404,7 @@ impl<'a> LabelFields<'a> {
             "SecurityProtocol" => self.security_protocol = value.int(),
             "NodeId" | "BrokerId" | "LeaderId" | "Id" | "VoterId" => self.node_id = value.int().or(self.node_id),
             "Topic" | "TopicName" => self.has_topic = true,
+            "LeaderEpoch" => self.leader_epoch = value.int(),
             "MatchType" => self.match_type = value.int(),
             "ErrorMessage" => self.error_message = value.text(),
             "MinSupportedVersion" => self.min_level = value.int(),
@@ -431,7 +420,7 @@ impl<'a> LabelFields<'a> {
                 self.entity_name = None;
             }
             "EntityName" | "Match" => self.entity_name = value.text(),
-            name if self.partition.is_none() && PARTITION_FIELDS.contains(&name) => self.partition = value.int(),
+            _ if field.filter == Some(FilterId::PARTITION) => self.partition = value.int(),
             _ => {}
         }
     }
@@ -443,6 +432,8 @@ impl<'a> LabelFields<'a> {
         } else if self.min_level.is_some() && self.max_level.is_some() {
             let name = self.name.unwrap_or(b"kraft.version");
             feature::write_range(Some(name), self.min_level, self.max_level, out);
+        } else if let (Some(-1), Some(epoch @ 0..), None) = (self.node_id, self.leader_epoch, self.partition) {
+            let _ = write!(out, "no leader in epoch {epoch}");
         } else if let (Some(host), Some(port)) = (self.host, self.port) {
             match self.name {
                 Some(listener) => endpoint::write(listener, host, port, self.security_protocol, out),
@@ -534,11 +525,7 @@ mod tests {
     #[test]
     fn each_listed_name_is_a_field() {
         let labeled = IDENTIFYING_FIELDS.iter().chain(DESCRIPTIVE_FIELDS);
-        let names = labeled
-            .map(|(name, _)| name)
-            .chain(TOPIC_FIELDS)
-            .chain(PARTITION_FIELDS);
-        for name in names {
+        for (name, _) in labeled {
             assert!(FIELDS.iter().any(|field| field.name == *name), "{name}");
         }
     }

@@ -150,7 +150,7 @@ pub fn write_throttle(view: &StructView, out: &mut String) {
 }
 
 /// Writes the label of a struct after its title: `: orders-3`. Writes nothing if the label is empty. `topic` is the
-/// name in the innermost enclosing struct that has one (see [`generic::name_of`]). `names` has the names of topic ids.
+/// one that the struct is about (see [`generic::topic_inside`]). `names` has the names of topic ids.
 pub fn write_label(id: FieldId, view: &StructView, topic: Option<FoundValue>, names: &NameTable, out: &mut String) {
     let original_length = out.len();
     out.push_str(": ");

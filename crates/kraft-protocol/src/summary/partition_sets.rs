@@ -4,8 +4,7 @@ use smallvec::SmallVec;
 
 use super::phrases::{array_length, write_and_more, write_short, write_topic};
 use crate::bytes::{FieldId, StructView, TapeEvent};
-use crate::schema::subject::subject_of;
-use crate::schema::{self, FieldSubject};
+use crate::schema::{self, FilterId};
 use crate::util::NameTable;
 use crate::util::text::write_number;
 use crate::views::{Array, PartitionSetEntry};
@@ -46,7 +45,7 @@ pub(crate) fn write_partitions_of(view: &StructView, out: &mut String) {
     };
     let is_index = |ord| {
         let field = schema::field(FieldId { ord, ..field });
-        field.and_then(subject_of) == Some(FieldSubject::Partition)
+        field.and_then(|field| field.filter) == Some(FilterId::PARTITION)
     };
     let index_in = |element: StructView| element.leaves().find(|(ord, _)| is_index(*ord))?.1.int();
 

@@ -80,8 +80,8 @@ pub(crate) fn write_topic(topic: &FoundValue, names: &NameTable, out: &mut Strin
         write_short(topic.text().unwrap_or_default(), out);
         return;
     };
-    match names.topic_name(id) {
-        Some((name, _)) => write_short(&names.bytes(name), out),
+    match names.topic_text(id) {
+        Some(name) => write_short(&name, out),
         None => write_topic_id(id, out),
     }
 }

@@ -5,7 +5,8 @@ use super::{endpoint, feature};
 use crate::util::text::{write_number, write_text};
 use crate::views::{BrokerRegistrationRequest, BrokerRegistrationResponse, broker_registration_request};
 
-/// Summarizes a BrokerRegistration request: `, broker 3, cluster 3iGUV1m1HTdSD1vw6s_3qA`.
+/// Summarizes a BrokerRegistration request: `, broker 3, cluster 3iGUV1m1HTdSD1vw6s_3qA, INTERNAL://host:9092 (SSL)`.
+/// The first listener tells apart two brokers with the same id.
 pub(crate) fn request(request: BrokerRegistrationRequest, out: &mut String) {
     if let Some(broker) = request.broker_id() {
         out.push_str(", broker ");
@@ -14,6 +15,10 @@ pub(crate) fn request(request: BrokerRegistrationRequest, out: &mut String) {
     if let Some(cluster) = request.cluster_id() {
         out.push_str(", cluster ");
         write_text(cluster, out);
+    }
+    if let Some(first) = request.listeners().next() {
+        out.push_str(", ");
+        listener(first, out);
     }
 }
 

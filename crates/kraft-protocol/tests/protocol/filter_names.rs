@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::{env, fs};
 
+use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{FILTERS, FilterType};
 
 #[test]
@@ -83,4 +84,28 @@ fn type_of(filter_type: FilterType) -> String {
 
 fn file() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/schema/filter_names.txt")
+}
+
+#[test]
+fn no_plain_name_misses_a_nested_field_with_its_name_and_type() {
+    const OF_MESSAGE_OR_RECORD: [&str; 7] = ["length", "api_key", "client_id", "version", "key", "value", "offset"];
+    let names = names();
+    for (name, filter_type) in &names {
+        let (prefix, word) = name.rsplit_once('.').expect("each name begins with the protocol");
+        if prefix != "kraft" && !OF_MESSAGE_OR_RECORD.contains(&word) {
+            assert_ne!(names.get(&format!("kraft.{word}")), Some(filter_type), "{name}");
+        }
+    }
+}
+
+/// Wireshark resolves a name such as `"BROKER"` with only one of the fields that share a filter name.
+#[test]
+fn no_filter_name_has_two_enumerations() {
+    for filter in FILTERS
+        .iter()
+        .filter(|filter| !matches!(filter.names, ValueNames::None | ValueNames::Special(_)))
+    {
+        let namesakes = FILTERS.iter().filter(|other| other.name == filter.name);
+        assert_eq!(namesakes.count(), 1, "{:?}", filter.name);
+    }
 }

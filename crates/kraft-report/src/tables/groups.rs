@@ -213,7 +213,7 @@ impl Table for GroupTable {
             *counts.entry(rebalance.group).or_default() += 1;
         }
 
-        let with_id = context.state.names.topics_with_id().collect();
+        let with_id = context.state.names.topics_with_id();
         let rows = self.groups.iter().map(|(group, ())| {
             let count = match rebalances.evicted() {
                 0 => Some(counts.get(&group).copied().unwrap_or(0)),

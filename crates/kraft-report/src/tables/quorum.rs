@@ -1,7 +1,6 @@
 //! The quorum table, with a row for each node that fetches the metadata log, and a row for the leader of each epoch.
 
 use std::fmt::Write;
-use std::ops::RangeInclusive;
 
 use foldhash::HashMap;
 use kraft_diagnosis::Argument;
@@ -21,34 +20,17 @@ use crate::rows::{
 };
 use crate::selection::TappedPdu;
 
-/// A request that quorum nodes send, and the field in which it has the sender's node id.
-struct NodeIdField {
-    key: i16,
-    versions: RangeInclusive<i16>,
-    filter_name: &'static str,
-}
-
-impl NodeIdField {
-    const fn new(key: i16, versions: RangeInclusive<i16>, filter_name: &'static str) -> NodeIdField {
-        NodeIdField {
-            key,
-            versions,
-            filter_name,
-        }
-    }
-}
-
 const CONTROLLER_ID_FIELD: &str = "kraft.controller_id";
 
-/// The requests that quorum nodes send. Those with the same field are adjacent, so that duplicates are easy to remove.
-const NODE_ID_FIELDS: [NodeIdField; 7] = [
-    NodeIdField::new(FETCH.key, 0..=14, "kraft.replica_id"),
-    NodeIdField::new(SNAPSHOT.key, 0..=i16::MAX, "kraft.replica_id"),
-    NodeIdField::new(FETCH.key, 15..=i16::MAX, "kraft.replica_state.replica_id"),
-    NodeIdField::new(VOTE.key, 0..=i16::MAX, "kraft.partition.replica_id"),
-    NodeIdField::new(BEGIN.key, 0..=i16::MAX, "kraft.partition.leader_id"),
-    NodeIdField::new(END.key, 0..=i16::MAX, "kraft.partition.leader_id"),
-    NodeIdField::new(REGISTER.key, 0..=i16::MAX, CONTROLLER_ID_FIELD),
+/// The API keys of the requests that quorum nodes send, each with the field that has the sender's node id. Those with the
+/// same field are adjacent, so that duplicates are easy to remove.
+const NODE_ID_FIELDS: [(i16, &str); 6] = [
+    (FETCH.key, "kraft.replica_id"),
+    (SNAPSHOT.key, "kraft.replica_id"),
+    (VOTE.key, "kraft.replica_id"),
+    (BEGIN.key, "kraft.leader_id"),
+    (END.key, "kraft.leader_id"),
+    (REGISTER.key, CONTROLLER_ID_FIELD),
 ];
 
 /// The number of votes that a node has requested and received.
@@ -122,11 +104,7 @@ impl NodeRow {
 
     /// Counts a request of the node.
     fn count_request(&mut self, pdu: &TappedPdu) {
-        let Some((key, version)) = pdu.api else {
-            return;
-        };
-        let is_match = |field: &NodeIdField| field.key == key && field.versions.contains(&version);
-        let Some(index) = NODE_ID_FIELDS.iter().position(is_match) else {
+        let Some(index) = NODE_ID_FIELDS.iter().position(|(key, _)| pdu.api_key() == Some(*key)) else {
             return;
         };
         self.last_seen = pdu.frame_ref;
@@ -165,9 +143,9 @@ impl NodeRow {
             return;
         };
         let mut fields = Vec::new();
-        for (index, field) in NODE_ID_FIELDS.iter().enumerate() {
+        for (index, (_, field)) in NODE_ID_FIELDS.iter().enumerate() {
             if self.sent_requests & (1 << index) != 0 {
-                fields.push(field.filter_name);
+                fields.push(*field);
             }
         }
         fields.dedup();
@@ -178,7 +156,7 @@ impl NodeRow {
 
         for (index, field) in fields.iter().enumerate() {
             let separator = if index > 0 { " or " } else { "" };
-            let _ = write!(out.text, "{separator}{field} == {node}");
+            let _ = write!(out.text, "{separator}(kraft.request and {field} == {node})");
         }
         if let Some(address) = self.address {
             if fields.is_empty() && address.port > 0 {

@@ -2,13 +2,13 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::fmt::Write;
 
 use kraft_protocol::util::{Endpoint, Timestamp};
 use kraft_state::facts::TopicPartition;
 use kraft_state::{ReaderAccount, ReaderId, State};
 
 use super::table::Table;
+use crate::filter;
 use crate::row_entries::RowOwner;
 use crate::rows::{
     Column, Row, TableContext, TableSection, integer, named, problem, status, text, timestamp, to_integer,
@@ -86,11 +86,7 @@ impl Row for FollowerRow {
         timestamp("Last fetch", |row| Some(row.position.fetched_at)),
         problem(),
         text("Filter", |row, _, out| {
-            let _ = write!(
-                out.text,
-                "kraft.replica_state.replica_id == {0} or kraft.replica_id == {0}",
-                row.follower
-            );
+            out.text += &filter::of_replica(row.follower);
         }),
     ];
 

@@ -1,7 +1,5 @@
 //! The topics table: the producers and consumers of each topic, their throughput, and the time from produce to fetch.
 
-use std::fmt::Write;
-
 use foldhash::HashSet;
 use kraft_protocol::util::text::rfc4122;
 use kraft_protocol::util::{Cache, Name, NameKind, RedactableText, TextSink, Timestamp};
@@ -184,10 +182,8 @@ impl TopicRow {
             write_filter("kraft.topic", self.topic, state, out);
             return;
         };
-        for field in ["kraft.topic_produce_data", " or kraft.topic", " or kraft.response"] {
-            let _ = write!(out.text, "{field}.topic_id == ");
-            out.write_name(NameKind::Id, |text| text.push_str(&id));
-        }
+        out.text += "kraft.topic_id == ";
+        out.write_name(NameKind::Id, |text| text.push_str(&id));
     }
 }
 

@@ -262,7 +262,7 @@ fn a_broker_that_only_fetches_has_a_filter_for_its_fetches() {
     );
     assert_eq!(
         first_cell(&scenario, "brokers", "Filter"),
-        "kraft.replica_id == 9 or kraft.replica_state.replica_id == 9"
+        "(kraft.request and kraft.replica_id == 9)"
     );
 }
 

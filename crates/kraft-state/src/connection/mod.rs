@@ -68,6 +68,15 @@ pub struct PendingRequest {
     pub partitions: Option<Box<RequestedPartitions>>,
     /// The offsets of a pipelined Fetch request. They only apply once the earlier requests have had their responses.
     pub(crate) fetch_offsets: Box<[FetchOffsetChange]>,
+    /// `None` unless the exchange may turn out to be idle.
+    pub(crate) routine: Option<RoutineRequest>,
+}
+
+/// A fetch, or a heartbeat that changes nothing.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RoutineRequest {
+    /// The sender's member epoch, if the API has one.
+    pub(crate) member_epoch: Option<i32>,
 }
 
 /// The partitions of a request, in its order.
@@ -389,6 +398,10 @@ pub struct Connections {
     pub echoes: EchoedSecrets,
     /// The group ids and transactional ids of requests.
     pub request_ids: RequestIds,
+    /// The responses of [idle](crate::State::is_idle) exchanges, in ascending order.
+    pub(crate) idle_responses: Vec<PduId>,
+    /// Whether that list stays empty, because nobody reads it.
+    pub skips_idle: bool,
 }
 
 impl Connections {
@@ -419,6 +432,8 @@ impl Default for Connections {
             copies: Copies::default(),
             echoes: EchoedSecrets::default(),
             request_ids: RequestIds::default(),
+            idle_responses: Vec::new(),
+            skips_idle: false,
         }
     }
 }

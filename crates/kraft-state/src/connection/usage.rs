@@ -32,6 +32,8 @@ pub struct ConnectionUsage {
     pub(super) late_response_at: Option<Timestamp>,
     /// Whether the server has responded to anything other than ApiVersions.
     pub is_served: bool,
+    /// The time of the last BrokerHeartbeat response, if it has shown an unfenced broker that has caught up.
+    pub(crate) unfenced_at: Option<Timestamp>,
     /// The workload requests of the client; `None` while it only bootstraps.
     pub activity: Option<Activity>,
     /// Whether the last request gets no response (Produce with `acks=0`).

@@ -5,9 +5,8 @@ use kraft_protocol::bytes::{ByteRange, FieldId, FieldValue, StructView, TapeEven
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft_protocol::schema::errors::is_routine;
 use kraft_protocol::schema::messages::CREATE_TOPICS_RESPONSE;
-use kraft_protocol::schema::subject::subject_of;
 use kraft_protocol::schema::values::ValueNames;
-use kraft_protocol::schema::{self, FieldSubject, MessageSpec};
+use kraft_protocol::schema::{self, FilterId, MessageSpec};
 use kraft_protocol::util::{Name, NameKind, NameTable, truncate_name};
 use kraft_protocol::views::AnyMessage;
 use smallvec::SmallVec;
@@ -148,12 +147,12 @@ impl<'a> ResponseErrors<'a> {
             let Some(leaf) = LeafValue::read(message, event, response.pdu()) else {
                 continue;
             };
-            let partition = match subject_of(leaf.field) {
-                Some(FieldSubject::Topic) => {
+            let partition = match leaf.field.filter {
+                Some(FilterId::TOPIC | FilterId::TOPIC_ID) => {
                     current_topic = leaf.topic_name(names);
                     None
                 }
-                Some(FieldSubject::Partition) => leaf.partition_index(),
+                Some(FilterId::PARTITION) => leaf.partition_index(),
                 _ => continue,
             };
             let Some(topic) = current_topic else { continue };
@@ -254,11 +253,13 @@ fn read_context<'a>(
         // Thousands of errors may inherit a name, and checks hash it for each of them.
         let text = text.map(truncate_name);
         context.name = context.name.or(text);
-        match (subject_of(leaf.field), leaf.value) {
-            (Some(FieldSubject::Topic), _) => context.topic = context.topic.or_else(|| leaf.topic_name(names)),
-            (Some(FieldSubject::Partition), _) => context.partition = context.partition.or(leaf.partition_index()),
-            (Some(FieldSubject::Group), _) => context.group = context.group.or(text),
-            (None, FieldValue::Int(resource_type)) if leaf.field.name == "ResourceType" => {
+        match (leaf.field.filter, leaf.value) {
+            (Some(FilterId::TOPIC | FilterId::TOPIC_ID), _) => {
+                context.topic = context.topic.or_else(|| leaf.topic_name(names));
+            }
+            (Some(FilterId::PARTITION), _) => context.partition = context.partition.or(leaf.partition_index()),
+            (Some(FilterId::GROUP_ID), _) => context.group = context.group.or(text),
+            (_, FieldValue::Int(resource_type)) if leaf.field.name == "ResourceType" => {
                 context.resource = leaf.field.names.name_of(resource_type);
             }
             _ => {}

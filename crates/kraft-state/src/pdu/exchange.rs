@@ -28,14 +28,18 @@ impl<'a> DecodedPdu<'a> {
         let pdu = self.pdu;
         let connection = state.connection_mut(pdu.connection);
         let is_plaintext = connection.is_plaintext();
-        PendingRequest {
+        let mut pending = PendingRequest {
             is_complete: self.body.is_some() && self.tape.stop().is_none(),
             first_byte_at: connection
                 .latency
                 .wire
                 .on_message_complete(pdu.sender, pdu.frame.time, is_plaintext),
             ..PendingRequest::default()
+        };
+        if !state.connections.skips_idle {
+            self.record_idleness(&mut pending, state);
         }
+        pending
     }
 
     /// Records the values that are shown with the other message of the exchange. Copies need them, too.

@@ -3,6 +3,7 @@
 mod conversation;
 mod copies;
 mod exchange;
+mod idle;
 mod message;
 mod offsets;
 mod settle;

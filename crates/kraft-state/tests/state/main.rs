@@ -2,6 +2,7 @@
 
 mod clusters;
 mod eviction;
+mod idle;
 mod roles;
 mod topic_names;
 mod unrelated;

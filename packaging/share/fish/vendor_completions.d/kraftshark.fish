@@ -1,6 +1,6 @@
 # Print an optspec for argparse to handle cmd's options that are independent of any subcommand.
 function __fish_kraftshark_global_optspecs
-    string join \n json html mask table= q/quiet v/verbose check= allow= client= group= t/topic= verify port= controller-port= session-timeout= follow keys= h/help V/version
+    string join \n json html mask table= q/quiet v/verbose check= allow= client= group= t/topic= verify port= controller-port= session-timeout= follow keys= topic-names= h/help V/version
 end
 
 function __fish_kraftshark_needs_command
@@ -50,6 +50,7 @@ complete -c kraftshark -n "not __fish_seen_subcommand_from report records messag
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l controller-port -d 'A controller port, in addition to 9093' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l json -d 'Print the whole report as one JSON object'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l html -d 'Print the report as one HTML page with charts'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
@@ -93,6 +94,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l port -d
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l controller-port -d 'A controller port, in addition to 9093' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l json -d 'Print the whole report as one JSON object'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l html -d 'Print the report as one HTML page with charts'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
@@ -108,16 +110,19 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schema
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l client -d 'Limit the output to this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l api -d 'Print only the messages of this API, given by name or by API key; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -s t -l topic -d 'Print only the messages that mention this topic, given by name or by id; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l client -d 'Limit the output to this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l client -d 'Limit the output to this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l api-versions -d 'List each API with the highest version that the client has used'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s w -l write -d 'The pcapng file to create. It must not exist' -r -F
@@ -130,6 +135,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l port -
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l controller-port -d 'A controller port, in addition to 9093' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l verify -d 'Decompress and check the records of every batch'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l java-agent -d 'The agent that logs the TLS keys of a Java program' -r -F

@@ -3,7 +3,7 @@
 
 use kraft_net::{RequestLikelihood, request_likelihood};
 use kraft_protocol::bytes::LocatedFault;
-use kraft_protocol::schema::{self, FieldSpec, header};
+use kraft_protocol::schema::{self, header};
 use kraft_protocol::util::Direction;
 
 use super::context::CheckedPdu;
@@ -74,7 +74,7 @@ pub fn check_missing_size(pdu: &CheckedPdu, bytes: &[u8]) -> Option<Finding> {
 
 /// Describes a message whose first fatal fault is `first`.
 pub fn malformed(pdu: &CheckedPdu, first: LocatedFault) -> Finding {
-    let title = schema::field(first.field).map_or("", FieldSpec::title);
+    let title = schema::field(first.field).map_or("", |field| field.title);
     let field = match first.field {
         header::TAG_DATA => say!("an unknown tagged field"),
         header::TAG => say!("tag"),

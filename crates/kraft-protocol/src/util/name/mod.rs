@@ -1,6 +1,7 @@
 //! Interned names from the wire: hosts, topics, client ids and so on. Each name is stored once and carries its kind.
 
 pub(crate) mod namespace;
+pub(crate) mod topic_list;
 
 use std::cell::{Ref, RefCell};
 use std::fmt::{self, Display, Write};
@@ -9,9 +10,10 @@ use std::num::NonZeroU32;
 use std::ops::{Deref, Range};
 use std::rc::Rc;
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 
 use self::namespace::{NameOrigin, Namespaces};
+use self::topic_list::TopicList;
 use super::bounded::BoundedMap;
 use super::pdu::PduId;
 use super::text::{kafka_uuid, truncate_utf8, write_text};
@@ -143,8 +145,10 @@ pub struct NameTable {
     addresses: RefCell<HashMap<IpAddr, Name>>,
     /// The topic ids that were used in place of a topic name, each with its interned text form.
     topic_placeholders: RefCell<HashMap<u128, Name>>,
-    /// The name of each placeholder that has got one, from a message or by inference.
-    named_placeholders: HashMap<Name, Name>,
+    /// The name of each placeholder that has got one, from a message, from the user, or by inference.
+    named_placeholders: RefCell<HashMap<Name, Name>>,
+    /// The user's names for topic ids. A name is only interned when its id occurs, and a message can replace it.
+    pub listed_topics: TopicList,
     /// Whether a placeholder has got a name, and the state may still have something under that placeholder.
     pub has_newly_named_topics: bool,
     /// The name of each topic id, and the first PDU that contained both.
@@ -288,16 +292,21 @@ impl NameTable {
     }
 
     /// The topics whose ids are known or inferred.
-    pub fn topics_with_id(&self) -> impl Iterator<Item = Name> {
+    pub fn topics_with_id(&self) -> HashSet<Name> {
         let stated = self.topics.values().map(|(name, _)| *name);
-        stated.chain(self.named_placeholders.values().copied())
+        stated
+            .chain(self.named_placeholders.borrow().values().copied())
+            .collect()
     }
 
     /// The topic names that are only inferred, each with its id.
     pub fn inferred_topics(&self) -> HashMap<Name, [u8; 16]> {
         let mut inferred = HashMap::default();
         for (id, placeholder) in self.topic_placeholders.borrow().iter() {
-            if let (Some(name), None) = (self.named_placeholders.get(placeholder), self.topics.get(id)) {
+            if let (Some(name), None) = (
+                self.named_placeholders.borrow().get(placeholder),
+                self.topic_text(id.to_be_bytes()),
+            ) {
                 inferred.insert(*name, id.to_be_bytes());
             }
         }
@@ -319,12 +328,20 @@ impl NameTable {
         self.topics.get(&u128::from_be_bytes(id)).copied()
     }
 
+    /// The name that a message, or else the user, has given to a topic id.
+    pub fn topic_text(&self, id: [u8; 16]) -> Option<Rc<[u8]>> {
+        match self.topic_name(id) {
+            Some((name, _)) => Some(self.bytes(name)),
+            None => self.listed_topics.get(id),
+        }
+    }
+
     /// Returns the name of a topic id. While the name is unknown, the text form of the id is its placeholder.
     pub fn topic_name_or_id(&self, id: [u8; 16]) -> Name {
         self.resolve_placeholder(self.stated_topic_name_or_id(id))
     }
 
-    /// Like [`topic_name_or_id`](Self::topic_name_or_id), but a name that is only inferred counts as unknown.
+    /// Like [`topic_name_or_id`](Self::topic_name_or_id), but a name that no message has stated counts as unknown.
     pub fn stated_topic_name_or_id(&self, id: [u8; 16]) -> Name {
         if let Some((name, _)) = self.topic_name(id) {
             return self
@@ -340,6 +357,10 @@ impl NameTable {
         let placeholder = self.intern(NameKind::Id, kafka_uuid(id).as_bytes());
         if placeholder.is_known() {
             self.topic_placeholders.borrow_mut().insert(key, placeholder);
+            if let Some(listed) = self.listed_topics.get(id) {
+                let name = self.intern(NameKind::Topic, &listed);
+                self.named_placeholders.borrow_mut().insert(placeholder, name);
+            }
         }
         placeholder
     }
@@ -356,9 +377,9 @@ impl NameTable {
         }
     }
 
-    /// Gives the placeholder of a topic id its name. This replaces one that was inferred.
+    /// Gives the placeholder of a topic id its name. This replaces one that was listed or inferred.
     pub fn name_placeholder(&mut self, placeholder: Name, name: Name) {
-        self.has_newly_named_topics |= self.named_placeholders.insert(placeholder, name).is_none();
+        self.has_newly_named_topics |= self.named_placeholders.get_mut().insert(placeholder, name).is_none();
     }
 
     /// The name that was learned for the placeholder of a topic id. Any other name is returned as it is.
@@ -366,7 +387,7 @@ impl NameTable {
         if name.kind() != NameKind::Id {
             return name;
         }
-        self.named_placeholders.get(&name).copied().unwrap_or(name)
+        self.named_placeholders.borrow().get(&name).copied().unwrap_or(name)
     }
 
     /// How often a name did not fit or a topic id was evicted.

@@ -62,10 +62,10 @@ fn labels(message: &'static MessageSpec, version: i16, body: &impl Encodable) ->
                 let mut name = names.last().copied().flatten();
                 let view = view_of(&decoded, i);
                 if matches!(field.kind, FieldType::Struct(_)) && id.ord > 0 {
-                    let mut label = field.title().to_owned();
+                    let mut label = field.title.to_owned();
                     summary::write_label(id, &view, name, &NameTable::default(), &mut label);
                     labels.push(label);
-                    name = summary::generic::name_of(&view).or(name);
+                    name = summary::generic::topic_of(&view).or(name);
                 }
                 names.push(name);
             }
@@ -106,6 +106,7 @@ mod fetch {
         FetchPartition::default()
             .with_fetch_offset(offset)
             .with_last_fetched_epoch(3)
+            .with_current_leader_epoch(4)
     }
 
     #[test]
@@ -121,7 +122,7 @@ mod fetch {
             .with_topics(vec![metadata_topic(vec![partition_at(4000)])]);
         assert_eq!(
             info(&schema::FETCH_REQUEST, 17, &request),
-            ", replica 2, __cluster_metadata-0 at 4000 epoch 3"
+            ", replica 2, __cluster_metadata-0 at 4000 (current epoch 4, last fetched epoch 3)"
         );
         let old = FetchTopic::default().with_topic(topic("orders")).with_partitions(vec![
             partition_at(7),
@@ -131,7 +132,7 @@ mod fetch {
         let request = FetchRequest::default()
             .with_replica_id(BrokerId(-1))
             .with_topics(vec![old]);
-        let expected = ", orders-0 at 7 epoch 3 and 2 more partitions";
+        let expected = ", orders-0 at 7 (current epoch 4, last fetched epoch 3) and 2 more partitions";
         assert_eq!(info(&schema::FETCH_REQUEST, 12, &request), expected);
         let request = FetchRequest::default().with_session_id(77).with_session_epoch(5);
         assert_eq!(info(&schema::FETCH_REQUEST, 13, &request), ", session 77 epoch 5");

@@ -1,0 +1,116 @@
+//! Tests that a saved response brings its request along, unless that has a secret.
+
+use std::fs;
+use std::path::Path;
+
+use kraft_testing::batches::{batch, keyed_record};
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::produce;
+use kraft_testing::secret_configs::{PASSWORD, alter_configs, with_unknown_version};
+
+use crate::harness::tshark::tshark;
+
+/// Saves the packets that the options select, and returns the path of the result.
+fn save(file: &str, name: &str, options: &[&str]) -> String {
+    let path = tshark().folder("saved").join(name).to_string_lossy().into_owned();
+    tshark().run(&[&["-2", "-r", file, "-w", &path], options].concat());
+    path
+}
+
+/// The time and the error codes of each frame that matches a filter.
+fn list(file: &str, filter: &str) -> String {
+    tshark().run(&[
+        "-r",
+        file,
+        "-Y",
+        filter,
+        "-Tfields",
+        "-eframe.time_epoch",
+        "-ekraft.error",
+    ])
+}
+
+/// Sends the segments, and a Produce response with the correlation id 1. Returns the file in which that response is saved.
+fn save_response_to(name: &str, segments: &[&[u8]]) -> String {
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    for segment in segments {
+        writer.send(&mut connection, End::Client, segment);
+    }
+    let response = writer.send(&mut connection, End::Server, &produce::result(9, 1, 29, -1));
+    let file = tshark().write(&format!("saved-{name}.pcap"), &writer.finish());
+    save(&file, name, &["-Y", &format!("frame.number == {response}")])
+}
+
+#[test]
+fn saved_errors_can_be_read_again() {
+    let file = tshark().readable_copy(Path::new("captures/records/shop.pcap"));
+    let errors = list(&file, "kraft.error");
+    assert_eq!(errors.lines().count(), 7);
+    assert_eq!(list(&save(&file, "errors", &["-Ykraft.error"]), "kraft.error"), errors);
+    // A read filter renumbers the frames.
+    assert_eq!(
+        list(
+            &save(&file, "renumbered", &["-Rtcp.len > 0", "-Ykraft.error"]),
+            "kraft.error"
+        ),
+        errors
+    );
+}
+
+#[test]
+fn all_segments_of_the_request_are_saved_and_no_others() {
+    let [earlier, request] = [0, 1].map(|id| produce::request(9, id, "web", 3000));
+    let saved = save_response_to(
+        "segments",
+        &[
+            &earlier[..100],
+            &earlier[100..],
+            &request[..100],
+            &request[100..200],
+            &request[200..],
+        ],
+    );
+    assert_eq!(list(&saved, "frame").lines().count(), 4);
+    assert_eq!(list(&saved, "kraft.error == 29").lines().count(), 1);
+
+    // The request starts inside a segment, behind the end of the earlier one.
+    let pipelined = [earlier, request].concat();
+    let saved = save_response_to("pipelined", &Vec::from_iter(pipelined.chunks(1448)));
+    assert_eq!(list(&saved, "kraft.error == 29").lines().count(), 1);
+}
+
+#[test]
+fn a_frame_with_a_secret_is_not_saved() {
+    let request = produce::request(9, 1, "web", 100);
+    let mut other = alter_configs(1);
+    // Its correlation id.
+    other[11] = 2;
+    let config = format!(r#"{{"properties":{{"password":"{PASSWORD}"}}}}"#);
+    let of_connect = batch(0, 0, &[keyed_record(b"connector-db", config.as_bytes())]);
+    let cases: [(&str, &[&[u8]]); 6] = [
+        ("config", &[&alter_configs(1)]),
+        ("unknown", &[&with_unknown_version()]),
+        ("connect", &[&produce::request_with_batches(9, 1, "worker", of_connect)]),
+        ("before", &[&[&other, &request[..50]].concat(), &request[50..]]),
+        ("after", &[&[&request[..], &other].concat()]),
+        ("unfinished", &[&[&request, &other[..other.len() - 1]].concat()]),
+    ];
+    for (name, segments) in cases {
+        assert!(String::from_utf8_lossy(&segments.concat()).contains(PASSWORD));
+        let saved = fs::read(save_response_to(name, segments)).expect("tshark has written it");
+        assert!(!String::from_utf8_lossy(&saved).contains(PASSWORD), "{name}");
+    }
+}
+
+#[test]
+fn a_failed_authentication_is_saved_without_its_token() {
+    let file = tshark().readable_copy(Path::new("captures/faults/problem-wrong-password.pcap"));
+    let filter = r#"kraft.error == "SASL_AUTHENTICATION_FAILED""#;
+    let failures = list(&file, filter).lines().count();
+    assert!(failures > 0);
+    assert_eq!(
+        list(&save(&file, "sasl", &["-Y", filter]), "frame").lines().count(),
+        failures
+    );
+}
