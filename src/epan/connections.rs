@@ -2,25 +2,33 @@
 //! only convert values; the analysis makes the decisions.
 
 use std::ffi::c_int;
+use std::net::Ipv6Addr;
 
 use kraft_analysis::{IncomingSegment, SegmentProtocol, TlsSegment, may_start_kafka};
 use kraft_net::tls::starts_with_record;
-use kraft_protocol::util::ConnectionId;
+use kraft_net::{QuotedSegment, Side, TcpHeader, is_request_fragment};
+use kraft_protocol::util::{ConnectionId, FrameRef};
 
 use super::convert::{byte_slice, connection_id, nonzero, sender_side};
 use super::panics::catch_panic;
-use super::plugin::with_plugin;
+use super::plugin::{Plugin, with_plugin};
 use super::sys;
 
-/// Adds a connection. Returns its number plus 1, because 0 means "no connection".
+/// Adds a connection. Returns its number plus 1, because 0 means "no connection". Sets the sender of `packet` to its side
+/// in that connection, which may be the other one in a half of a redirected connection.
 ///
 /// # Safety
-/// `packet` must be [readable](super#pointers-from-c).
+/// `packet` must be [readable](super#pointers-from-c). It must also be valid for writes, and nothing else may access it
+/// during the call.
 #[unsafe(no_mangle)]
-unsafe extern "C" fn kraft_add_connection(packet: *const sys::kraft_packet) -> u32 {
+unsafe extern "C" fn kraft_add_connection(packet: *mut sys::kraft_packet) -> u32 {
+    // SAFETY: as the caller promises.
+    let packet = unsafe { &mut *packet };
     let id = with_plugin(|plugin| {
         // SAFETY: as the caller promises.
-        let route = unsafe { (*packet).route() };
+        let route = unsafe { packet.route() };
+        let tracked = plugin.analysis.tracked_route(&route).unwrap_or(route);
+        packet.sender_is_b = (tracked.sender == Side::B).into();
         plugin.analysis.add_connection(&route)
     });
     match id {
@@ -39,30 +47,46 @@ unsafe extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -
     let packet = unsafe { &*packet };
     let hint = with_plugin(|plugin| {
         // SAFETY: as the caller promises.
-        let Some((header, payload)) = (unsafe { packet.tcp_segment() }) else {
-            return sys::KRAFT_NO_HINT;
-        };
+        let (header, payload) = unsafe { packet.tcp_segment() }?;
         if plugin.analysis.ignores_segment(&header) {
-            return sys::KRAFT_NO_HINT;
+            return None;
         }
-        plugin.on_tcp_segment(&header, packet.frame_ref());
-        let analysis = &mut plugin.analysis;
-        analysis.survey_segment(payload.captured);
-        if header.is_syn
-            && analysis
-                .state()
-                .capture
-                .ports
-                .may_be_server_port(header.destination.port())
-        {
-            sys::KRAFT_MAY_OPEN
-        } else if analysis.resumes_kafka(&payload, &mut plugin.tape) {
-            sys::KRAFT_RESUMES
-        } else {
-            sys::KRAFT_NO_HINT
-        }
+        let mut hint = track_segment(&header, payload.captured, packet.frame_ref(), plugin);
+        hint.resumes = plugin.analysis.resumes_kafka(&payload, &mut plugin.tape).into();
+        Some(hint)
     });
-    hint.unwrap_or(sys::KRAFT_NO_HINT)
+    hint.flatten().unwrap_or_default()
+}
+
+/// Like [`kraft_on_tcp_segment`], for a message of ICMP or ICMPv6 that may quote a SYN.
+///
+/// # Safety
+/// `packet` must be [readable](super#pointers-from-c).
+#[unsafe(no_mangle)]
+unsafe extern "C" fn kraft_on_icmp_message(packet: *const sys::kraft_ip_packet) -> sys::kraft_tcp_hint {
+    // SAFETY: as the caller promises.
+    let packet = unsafe { &*packet };
+    let hint = with_plugin(|plugin| {
+        // SAFETY: as the caller promises.
+        let message = unsafe { packet.payload.as_segment() };
+        let is_ipv6 = packet.address_length as usize == size_of::<Ipv6Addr>();
+        let quoted = QuotedSegment::parse(message.captured, is_ipv6)?;
+        let syn = plugin.analysis.state().connections.streams.undelivered_syn(&quoted)?;
+        Some(track_segment(&syn, &[], packet.frame_ref(), plugin))
+    });
+    hint.flatten().unwrap_or_default()
+}
+
+#[inline]
+fn track_segment(header: &TcpHeader, captured: &[u8], frame: FrameRef, plugin: &mut Plugin) -> sys::kraft_tcp_hint {
+    plugin.on_tcp_segment(header, frame);
+    plugin.analysis.survey_segment(captured);
+    let ports = &plugin.analysis.state().capture.ports;
+    sys::kraft_tcp_hint {
+        may_open: (header.is_syn && ports.may_be_server_port(header.destination.port())).into(),
+        resumes: 0,
+        implied_port: plugin.analysis.implied_port().unwrap_or(0),
+    }
 }
 
 /// The connection to which the payload of the current segment belongs in the first pass: usually `connection`, but
@@ -157,6 +181,23 @@ unsafe extern "C" fn kraft_may_start_kafka(captured: *const u8, length: u32) -> 
     // SAFETY: as the caller promises.
     let may_start = catch_panic(|| may_start_kafka(unsafe { byte_slice(captured, length) }));
     may_start.unwrap_or(false).into()
+}
+
+/// See [`is_request_fragment`].
+///
+/// # Safety
+/// `captured` must be null or valid for reads of `length` bytes.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn kraft_is_request_fragment(captured: *const u8, length: u32) -> c_int {
+    // SAFETY: as the caller promises.
+    let is_fragment = catch_panic(|| is_request_fragment(unsafe { byte_slice(captured, length) }));
+    is_fragment.unwrap_or(false).into()
+}
+
+/// See [`kraft_analysis::Analysis::on_joined_start`].
+#[unsafe(no_mangle)]
+extern "C" fn kraft_on_joined_start(connection: u32, length: u32) {
+    with_plugin(|plugin| plugin.analysis.on_joined_start(connection_id(connection), length));
 }
 
 /// Whether a connection that no dissector has claimed carries Kafka from this segment on.

@@ -73,7 +73,7 @@ fn what_a_capture_shows_only_in_part_has_a_line() {
         (3, ["client consumer-renderers-1: authentication (not captured)"])
         (0, ["client rdkafka: authentication SASL/PLAIN"])
         (0, ["client (no id): authentication (not captured)", "client goapps@vm (github.com/segmentio/kafka-go): authentication (not captured)"])
-        (3, ["client mine: API Metadata"])
+        (0, ["client mine: API Metadata"])
     "#]]
     .assert_eq(&text);
 }

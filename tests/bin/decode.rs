@@ -200,3 +200,22 @@ fn the_json_has_the_documented_keys() {
         assert_eq!(keys, documented);
     }
 }
+
+#[test]
+fn the_output_of_tcpdump_is_read_with_its_summary_lines() {
+    let dump = "reading from file a.pcap, link-type EN10MB (Ethernet)
+22:13:20.003000 IP 10.20.0.1.40000 > 10.20.0.2.9092: Flags [.], ack 1, win 64000, length 0
+\t0x0000:  4500 0028 0000 4000 4006 0000 0a14 0001  E..(..@.@.......
+\t0x0010:  0a14 0002 9c40 2384 0000 0001 0000 0001  .....@#.........
+\t0x0020:  5010 fa00 0000 0000                      P.......
+22:13:20.004000 IP (tos 0x0, ttl 64, id 0, offset 0, flags [DF], proto TCP (6), length 58)
+    10.20.0.1.40000 > 10.20.0.2.9092: Flags [.], seq 1:19, ack 1, win 64000, length 18
+\t0x0000:  4500 003a 0000 4000 4006 0000 0a14 0001  E..:..@.@.......
+\t0x0010:  0a14 0002 9c40 2384 0000 0001 0000 0001  .....@#.........
+\t0x0020:  5010 fa00 0000 0000 0000 000e 0012 0000  P...............
+\t0x0030:  0000 0007 0004 6361 6665                 ......cafe
+2 packets captured
+";
+    let outcome = run(&[], dump);
+    assert_eq!((outcome.status, outcome.stdout), (0, run(&[SMALL], "").stdout));
+}

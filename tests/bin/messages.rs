@@ -51,8 +51,12 @@ fn a_malformed_message_has_its_fault_and_gives_status_3() {
 
 #[test]
 fn an_unknown_version_and_unreadable_records_give_status_3() {
-    for capture in ["version-too-new", "lz4-block", "cut-batch"] {
-        let outcome = run(&["messages", &format!("captures/protocol/{capture}.pcap")]);
+    for capture in [
+        "malformed/malformed-version",
+        "protocol/lz4-block",
+        "protocol/cut-batch",
+    ] {
+        let outcome = run(&["messages", &format!("captures/{capture}.pcap")]);
         assert!(
             outcome.status == 3 && outcome.stderr.contains("fields may be missing"),
             "{capture}"

@@ -362,3 +362,17 @@ pub(crate) fn text(value: &Value) -> &str {
 pub(crate) fn number(value: &Value) -> u64 {
     value.as_u64().unwrap_or_else(|| panic!("{value} is no number"))
 }
+
+/// The report of a capture, which must be the same offline, and in one and in two passes of tshark.
+pub(crate) fn of_both_hosts(name: &str, capture: &[u8]) -> Report {
+    let file = tshark().write(&format!("both-{name}.pcap"), capture);
+    let offline = kraft::report_from(capture).expect("the capture should be valid");
+    let mut json = Vec::new();
+    offline.write_json(&mut json).expect("writing to a Vec should not fail");
+    let expected = Report::from_json(&json[..]).expect("the report should be valid JSON");
+    for passes in ["-n", "-2"] {
+        let plugin = read(&[passes, "-r", &file, "-z", "kraft,json"]);
+        assert!(plugin == expected, "{name} {passes}:\n{plugin}\n{offline}");
+    }
+    offline
+}

@@ -3,11 +3,13 @@
 use std::fs;
 use std::path::Path;
 
+use kraft::{NotReadReason, Verdict};
 use kraft_testing::batches::{batch, keyed_record};
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::produce;
 use kraft_testing::secret_configs::{PASSWORD, alter_configs, with_unknown_version};
 
+use super::report::of_both_hosts;
 use crate::harness::tshark::tshark;
 
 /// Saves the packets that the options select, and returns the path of the result.
@@ -112,5 +114,16 @@ fn a_failed_authentication_is_saved_without_its_token() {
     assert_eq!(
         list(&save(&file, "sasl", &["-Y", filter]), "frame").lines().count(),
         failures
+    );
+}
+
+#[test]
+fn a_file_with_only_the_displayed_packets_does_not_pass() {
+    let file = tshark().readable_copy(Path::new("captures/faults/client-without-sasl.pcap"));
+    let saved = fs::read(save(&file, "displayed", &["-Ykraft"])).expect("tshark has written it");
+    let report = of_both_hosts("displayed", &saved);
+    assert_eq!(
+        (report.verdict, report.not_read[0].reason),
+        (Verdict::Incomplete, NotReadReason::Filtered)
     );
 }

@@ -109,7 +109,8 @@ fn the_brokers_table_agrees_with_the_protocol_tree() {
         for pdus in two_pass_output(capture).pdus.values() {
             for items in pdus {
                 let value = |filter| items.iter().find(|item| item.filter == filter).map(|item| &*item.show);
-                let is_request = value("kraft.response_to").is_none() && !is_malformed(items);
+                let is_diagnosed = !is_malformed(items) && value("kraft.expert.older_layout").is_none();
+                let is_request = value("kraft.response_to").is_none() && is_diagnosed;
                 let number = |filter| value(filter).and_then(|value| value.parse::<i32>().ok());
                 match (number("kraft.api_key"), number("kraft.broker_id")) {
                     (Some(62), Some(id)) if is_request => in_tree.entry(id).or_default()[0] += 1,

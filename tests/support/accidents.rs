@@ -10,7 +10,7 @@ use kraft_report::Report;
 use serde_json::{Value, json};
 
 use super::capture_writer::End;
-use super::frames::{ETHERNET_HEADER_LEN, Frame};
+use super::frames::{ETHERNET_HEADER_LEN, Frame, replace_frames};
 
 /// The time that a host takes to forward a packet.
 const FORWARDING: Duration = Duration::from_micros(5);
@@ -142,4 +142,35 @@ pub fn latency_shares(report: &Report) -> Vec<(String, Vec<i64>)> {
     }
     rows.sort();
     rows
+}
+
+/// The frames, with the first `length` bytes of each TCP payload in a segment of their own, if it may begin with a size
+/// prefix. IPv6 is left alone.
+pub fn with_first_bytes_apart(frames: &[Frame], length: usize) -> Vec<Frame> {
+    replace_frames(frames, |frame, _| {
+        let Ok(SlicedPacket {
+            net: Some(NetSlice::Ipv4(ip)),
+            transport: Some(TransportSlice::Tcp(tcp)),
+            ..
+        }) = SlicedPacket::from_ethernet(frame)
+        else {
+            return vec![frame.to_vec()];
+        };
+        if tcp.payload().len() <= length || tcp.payload()[0] != 0 {
+            return vec![frame.to_vec()];
+        }
+        let (start, rest) = tcp.payload().split_at(length);
+        let mut first = tcp.to_header();
+        first.fin = false;
+        let mut second = tcp.to_header();
+        second.sequence_number = second.sequence_number.wrapping_add(length as u32);
+
+        let segments = [(first, start), (second, rest)].map(|(tcp, payload)| {
+            let mut ip = ip.header().to_header();
+            ip.set_payload_len(tcp.header_len() + payload.len())
+                .expect("it is shorter than before");
+            [&frame[..ETHERNET_HEADER_LEN], &ip.to_bytes(), &tcp.to_bytes(), payload].concat()
+        });
+        segments.into()
+    })
 }

@@ -34,6 +34,7 @@ pub fn frames_in(capture: &[u8]) -> Vec<Frame> {
             DataLink::LINUX_SLL2 => [&[2; 12], &packet.data[..2], &packet.data[20..]].concat(),
             // The header has 16 bytes, and ends with the EtherType.
             DataLink::LINUX_SLL => packet.data[2..].to_vec(),
+            DataLink::RAW if packet.data[0] >> 4 == 4 => [&[2; 12][..], &[0x08, 0], &packet.data].concat(),
             other => panic!("unsupported link type {other:?}"),
         };
         frames.push((packet.timestamp, bytes));

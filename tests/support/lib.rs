@@ -26,6 +26,7 @@ pub mod floods;
 pub mod frames;
 pub mod fuzz;
 pub mod kafka_json;
+pub mod newer;
 pub mod pages;
 pub mod produce;
 pub mod produce_v3;

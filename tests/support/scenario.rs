@@ -179,6 +179,7 @@ impl Scenario {
             client,
             addresses: endpoints(connection.client, connection.server),
             translated_server: None,
+            sidecar: None,
             is_tls: false,
             has_proxy_header: false,
             sent: [Some(100); 2],

@@ -169,6 +169,7 @@ fn add_cases(filling: &Filling, api: &'static Api, direction: Direction, version
 
     for (damage, key, version) in [
         ("of an unknown version", api.request.key, 99),
+        ("of the next version", api.request.key, api.versions().last + 1),
         ("of an unknown API", 999, 0),
     ] {
         if is_request {

@@ -139,6 +139,10 @@ class Update(unittest.TestCase):
     def test_unknown_word(self):
         self.assertIn("unknown key encrypted", self.release(request("0-2", field("Name", "string", "0+", encrypted=True)), code=1))
 
+    def test_header_versions(self):
+        self.release(request("0-2", field("Name", "string", "0+"), field("Count", "int32", "1+"), headerVersions={"0+": "1"}))
+        self.assertEqual(self.fields()[0], "0-2")
+
     def test_shared_structs(self):
         struct = {"name": "Place", "versions": "0+", "fields": [field("Town", "string", "0+")]}
         self.release(request("0", field("Places", "[]Place", "0+"), name="GoRequest", key=1, commonStructs=[struct]))

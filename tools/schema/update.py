@@ -60,7 +60,7 @@ FIELD_KEYS = {
     "flexibleVersions": "flexible",
 }
 # Known keys that are not copied. Any other key may change the encoding, so the program stops.
-SKIPPED_KEYS = {"about", "mapKey", "ignorable", "zeroCopy", "commonStructs", "deprecatedVersions", "fields"}
+SKIPPED_KEYS = {"about", "mapKey", "ignorable", "zeroCopy", "commonStructs", "deprecatedVersions", "headerVersions", "fields"}
 # The keys of a field, besides `versions`, whose version ranges are merged.
 OPTIONAL_RANGES: tuple[Literal["nullable", "tagged"], ...] = ("nullable", "tagged")
 PRIMITIVE_TYPES = {"bool", "int8", "int16", "uint16", "int32", "uint32", "int64", "float64", "uuid", "string", "bytes", "records"}

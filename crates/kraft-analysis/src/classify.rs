@@ -3,11 +3,11 @@
 
 use kraft_net::ports::resembles_default_port;
 use kraft_net::{
-    ForeignProtocol, MAX_SIZE, RequestLikelihood, Route, Segment, SenderRole, Side, detect_foreign_protocol,
-    find_produce, is_kafka_connection, may_start_request, proxy, request_likelihood,
+    ForeignProtocol, MAX_SIZE, RequestLikelihood, Route, Segment, SenderRole, SentPayload, Side,
+    detect_foreign_protocol, find_produce, is_kafka_connection, may_start_request, proxy, request_likelihood,
 };
 use kraft_protocol::bytes::Tape;
-use kraft_protocol::util::{ConnectionId, Direction, Endpoint};
+use kraft_protocol::util::{ConnectionId, Direction};
 use kraft_state::pdu::is_expected_response;
 
 use super::Analysis;
@@ -47,8 +47,16 @@ pub fn may_start_kafka(captured: &[u8]) -> bool {
 }
 
 impl Analysis {
-    /// Adds a connection for the payload of the current frame.
+    /// Adds a connection for the payload of the current frame. Wireshark asks for each half of a redirected connection, and
+    /// gets the same one.
     pub fn add_connection(&mut self, route: &Route) -> ConnectionId {
+        if let Some(id) = self
+            .current_stream()
+            .and_then(|(stream, _)| stream.sidecar.and(stream.connection))
+        {
+            return id;
+        }
+
         let tracked = self.tracked_route(route);
         let route = tracked.as_ref().unwrap_or(route);
         let id = self.state.add_connection(route.socket_addrs());
@@ -64,6 +72,34 @@ impl Analysis {
             self.attach_connection(id);
         }
         id
+    }
+
+    /// The server's port, if the current segment has to be read as if the user had listed that port. That applies to the first
+    /// bytes for a [known server](kraft_state::State::is_known_server), and to both halves of a redirected Kafka connection.
+    pub fn implied_port(&self) -> Option<u16> {
+        let header = self.segment.as_ref()?.header();
+        if header.length == 0 {
+            return None;
+        }
+        let (stream, sender) = self.current_stream()?;
+        if stream.sidecar.is_some() {
+            let server = if stream.sidecar == Some(header.destination) {
+                sender.other()
+            } else {
+                sender
+            };
+            let port = stream.addresses[server as usize].port();
+            let ports = &self.state.capture.ports;
+            if stream.connection.is_some()
+                || ports.is_server_port(port)
+                || (header.is_tls && ports.is_tls_only_port(port))
+            {
+                return Some(port);
+            }
+        }
+        let server = stream.addresses[sender.other() as usize];
+        let is_first = stream.tcp.client == Some(sender) && stream.tcp.first_byte(sender) == Some(header.payload_seq());
+        (is_first && self.state.is_known_server(server)).then_some(server.port())
     }
 
     /// Whether a connection that no dissector has claimed is Kafka from this segment on. The sender is then its
@@ -85,7 +121,7 @@ impl Analysis {
         route.server_port.is_none()
             && (route.client(&self.state.capture.ports) == Some(route.sender)
                 || resembles_default_port(port)
-                || self.is_receiver_known_as_kafka(route))
+                || self.goes_to_known_server(route))
     }
 
     /// Whether the current segment has the first request of a connection that began before the capture. Wireshark may
@@ -115,7 +151,7 @@ impl Analysis {
             return false;
         }
 
-        let role = if self.is_receiver_known_as_kafka(route) {
+        let role = if self.goes_to_known_server(route) {
             SenderRole::ClientOfKnownServer
         } else if route.client(&self.state.capture.ports) == Some(route.sender) {
             SenderRole::Client
@@ -127,23 +163,25 @@ impl Analysis {
         is_kafka_connection(payload.captured, payload.length, payload.max_size, role, tape)
     }
 
-    /// Whether the receiver of a segment has responded to Kafka requests before.
-    fn is_receiver_known_as_kafka(&self, route: &Route) -> bool {
-        let receiver = route.sender.other() as usize;
-        let Some(addresses) = route.hosts else { return false };
-        let Some(host) = self.state.names.known_host(addresses[receiver]) else {
-            return false;
-        };
-        let server = Endpoint {
-            host,
-            port: route.ports[receiver],
-        };
-        self.state.endpoints.servers.get(server).is_kafka
+    fn goes_to_known_server(&self, route: &Route) -> bool {
+        let addresses = route.socket_addrs();
+        addresses.is_some_and(|addresses| self.state.is_known_server(addresses[route.sender.other() as usize]))
     }
 
     /// Records which side is the client, after it has [started](Analysis::starts_kafka) a connection with a request.
     pub fn set_client(&mut self, connection: ConnectionId, sender: Side) {
         self.state.connection_mut(connection).client = Some(sender);
+    }
+
+    /// Records that a host begins to dissect a connection with `length` bytes that it has joined from several segments.
+    pub fn on_joined_start(&mut self, connection: ConnectionId, length: u32) {
+        let Some((stream, _)) = self.current_stream() else {
+            return;
+        };
+        let sent: u64 = stream.tcp.sent.iter().map(SentPayload::bytes).sum();
+        if stream.tcp.has_handshake() && sent == u64::from(length) {
+            self.state.connection_mut(connection).transport.gaps.lacks_start = false;
+        }
     }
 
     /// Tells requests from responses by their content, on a connection without addresses. `captured` starts with the

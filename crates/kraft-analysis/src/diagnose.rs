@@ -42,8 +42,10 @@ impl Analysis {
             return;
         }
 
-        if let Some(body) = &decoded.body {
-            self.process_body(&decoded, body, &mut pending);
+        match &decoded.body {
+            Some(body) if dissection.has_older_layout => decoded.record_for_display(body, &mut pending, state),
+            Some(body) => self.process_body(&decoded, body, &mut pending),
+            None => {}
         }
         self.check_encoding(&decoded, &mut pending);
         decoded.record_exchange(pending, &mut self.state);

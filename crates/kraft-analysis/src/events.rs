@@ -54,6 +54,8 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
             event = None;
         }
     }
+    // A sidecar accepts each connection, whether or not it can reach the server.
+    event.take_if(|event| *event == TcpEvent::Accepted && frame.sidecar.is_some());
     if let (Some(event), Some(client_side)) = (event, client_side) {
         let is_relevant = match id {
             Some(id) => !state.connection(id).is_copy(),
@@ -143,8 +145,8 @@ fn on_tcp_event(
             state.endpoints.servers.record_accept(server, at, &state.names);
             state.clients.lost_requests.remove(&(client.host, server));
         }
-        (TcpEvent::Refused | TcpEvent::SynRetransmitted, _) => {
-            record_unreachable(client.host, server, event == TcpEvent::Refused, at, state);
+        (TcpEvent::Refused | TcpEvent::Unreachable(_) | TcpEvent::SynRetransmitted, _) => {
+            record_unreachable(client.host, server, event != TcpEvent::SynRetransmitted, at, state);
         }
         (TcpEvent::Closed, Some(id)) if awaits_response && !state.connection(id).exchanges.has_seen_response() => {
             state.record_failed_connection(server, at.time);
@@ -172,7 +174,7 @@ fn on_tcp_event(
     }
 }
 
-/// Records that a server has refused a connection, or has not responded to a SYN.
+/// Records that a SYN has got an error (RST or ICMP), or no response.
 fn record_unreachable(client_host: Name, server: Endpoint, is_refused: bool, at: FrameRef, state: &mut State) {
     state
         .endpoints
@@ -224,7 +226,7 @@ pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut E
     if has_application_data(&tls.segment) {
         connection.tls.decryption[tls.sender as usize].on_encrypted_data();
     }
-    let is_new_response = count_responses(connection) > responses_before && !connection.is_copy();
+    let is_new_response = count_responses(connection) > responses_before;
     if connection.tls.has_stopped_decrypting() {
         state.record_gap(id, tls.frame);
     }
@@ -244,7 +246,7 @@ pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut E
     if let Some((client_side, event)) = event {
         on_tls_event(event, client_side, id, tls.frame, state, engine);
     }
-    if is_new_response {
+    if is_new_response && !state.connection(id).is_copy() {
         encrypted::on_response(id, tls.frame, state, engine);
     }
     state.connection(id).tls.reader.needs_more()
@@ -259,20 +261,30 @@ fn on_tls_event(
     state: &mut State,
     engine: &mut Engine,
 ) {
+    // A handshake of the sidecar is still checked, because it may fail, or end a failure.
+    if matches!(event, TlsEvent::Undecrypted { .. }) {
+        state.classify_tls_tunnel(id, client_side);
+    }
     let connection = state.connection(id);
     if connection.is_copy() {
         return;
     }
+
     let event = NetworkEvent::Tls(event);
     let context = event_context(&event, at, connection.endpoints, client_side, Some(id), state);
     checks::on_event(&context, Some(id), None, engine);
 
     let client = context.client;
     let server = context.server;
+    let surveyed = state.surveyed_ends(connection);
     // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
     if matches!(event, NetworkEvent::Tls(TlsEvent::Established)) && !connection.transport.gaps.may_hide_response() {
         state.clients.encrypted.lost_requests.remove(&(client.host, server));
         state.clients.encrypted.established.insert(client.host, ());
+        state.classify_tls_tunnel(id, client_side);
+    }
+    if let (Some(ends), NetworkEvent::Tls(TlsEvent::Established | TlsEvent::Failed(_))) = (surveyed, event) {
+        state.endpoints.survey.forget_handshakes(ends);
     }
 }
 

@@ -1,5 +1,7 @@
 //! Writes the text of Wireshark's Info column.
 
+use std::fmt::Write;
+
 use kraft_diagnosis::{Claim, ExpertItem};
 use kraft_net::PduKind;
 use kraft_protocol::bytes::{Fault, Severity, StructView, Tape};
@@ -82,6 +84,9 @@ fn write_message_info(dissection: &Dissection, pdu: &[u8], tape: &Tape, state: &
         out.push(' ');
     }
     out.push_str(direction_name(dissection.direction));
+    if let Some(layout) = dissection.older_layout() {
+        let _ = write!(out, " (read as v{layout})");
+    }
     if dissection.direction == Direction::Response && dissection.api.is_none() {
         out.push_str(", its request was not captured");
     }

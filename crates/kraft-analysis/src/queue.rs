@@ -59,7 +59,8 @@ impl Position {
         let stream = state.connections.streams.find(key)?;
         let plaintext = stream.connection.filter(|id| state.connection(*id).is_plaintext());
         let is_other = stream.is_surveyed && stream.tcp.has_handshake();
-        if plaintext.is_none() && !is_other {
+        // The halves of a redirected connection would each have a position.
+        if (plaintext.is_none() && !is_other) || stream.sidecar.is_some() {
             return None;
         }
         Some(Position {

@@ -51,6 +51,7 @@ pub(crate) fn decode_pdu(
             {
                 dissection.body = Some(body.message);
                 dissection.body_version = body.version;
+                dissection.has_older_layout = body.has_older_layout;
             }
             dissection.inner = context.forwarded;
         }

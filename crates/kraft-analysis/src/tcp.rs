@@ -27,6 +27,10 @@ impl CurrentSegment {
         self.tracked.frame
     }
 
+    pub(crate) const fn header(&self) -> &TcpHeader {
+        &self.header
+    }
+
     /// Whether the timestamp of the frame may advance the capture clock. A duplicate may have been captured on another
     /// machine, with a different clock.
     pub(crate) const fn tells_time(&self) -> bool {
@@ -138,15 +142,16 @@ impl Analysis {
             .streams
             .attach(&segment.header, &mut segment.tracked, connection, &state.capture.ports);
         let stream = state.connections.streams.get(segment.tracked.stream);
-        if let Some(stream) = stream {
-            state.endpoints.survey.on_dissected(segment.tracked.stream, stream);
-        }
+        let tls_reader = stream.and_then(|stream| state.endpoints.survey.on_dissected(segment.tracked.stream, stream));
         let has_proxy_header = stream.is_some_and(TcpStream::has_proxy_header);
         let is_tls = stream.is_some_and(|stream| stream.tcp.is_tls);
         let sent = stream.map(|stream| stream.to_frame(&segment.tracked).sent);
         let total_sent: u64 = sent.into_iter().flatten().flatten().map(u64::from).sum();
 
         let connection = state.connection_mut(connection);
+        if let Some(reader) = tls_reader {
+            connection.tls.reader = reader;
+        }
         connection.transport.stream = Some(segment.tracked.stream);
         connection.transport.has_proxy_header = has_proxy_header;
         // The heuristics may only recognize a later request. Earlier bytes then mean that the start was missed, except
@@ -171,8 +176,11 @@ impl Analysis {
 
     /// The route of the current segment, which knows about the handshake. Returns `None` if a payload with this `route`
     /// did not come in that segment, as in a file of exported PDUs.
-    pub(crate) fn tracked_route(&self, route: &Route) -> Option<Route> {
-        let (stream, _) = self.current_stream()?;
+    pub fn tracked_route(&self, route: &Route) -> Option<Route> {
+        let (stream, sender) = self.current_stream()?;
+        if stream.sidecar.is_some() {
+            return Some(stream.route(sender));
+        }
         let of_segment = stream.route(route.sender);
         if of_segment.hosts == route.hosts && of_segment.ports == route.ports {
             Some(of_segment)
@@ -257,6 +265,11 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
 
     // If the other NAT leg has just been demoted to a copy, this segment was already processed on that leg.
     let is_duplicate = stream.is_copy() || tracked.demoted.is_some();
+    // Without the TCP handshake, the first request may come before the original address of its server is known.
+    if let Some(sidecar) = stream.sidecar.filter(|_| state.connection(id).copy.sidecar.is_none()) {
+        state.connection_mut(id).endpoints = stream.addresses.map(|address| state.names.endpoint(address));
+        state.connection_mut(id).copy.sidecar = Some(state.names.endpoint(sidecar));
+    }
     let connection = state.connection_mut(id);
     connection.copy.is_duplicate = is_duplicate;
     if connection.is_copy() || segment.is_duplicate() {

@@ -1,5 +1,5 @@
-//! Reads the packets of one capture file: pcap or pcapng, optionally compressed with gzip. The reader never seeks, so
-//! the file may be a pipe.
+//! Reads the packets of one capture file: pcap or pcapng, optionally compressed with gzip or zstd. The reader never
+//! seeks, so the file may be a pipe.
 
 use std::io::{self, ErrorKind, Read};
 use std::ops::Range;
@@ -26,6 +26,9 @@ const MAX_SECRETS_SIZE: usize = 256 << 20;
 const PCAP_RECORD_HEADER: usize = 16;
 
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
+const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
+/// The skippable frame with which `pzstd` begins a file (RFC 8878, section 3.1.2).
+const PZSTD_MAGIC: [u8; 4] = [0x50, 0x2a, 0x4d, 0x18];
 
 /// A function that gets each TLS key log between the packets.
 pub(crate) type SecretsHandler<'a> = dyn FnMut(&[u8]) + 'a;
@@ -64,6 +67,8 @@ impl<'a> CaptureFile<'a> {
         let source = io::Cursor::new(magic.clone()).chain(source);
         let source: Box<dyn Read> = if magic.starts_with(&GZIP_MAGIC) {
             Box::new(MultiGzDecoder::new(source))
+        } else if magic == ZSTD_MAGIC || magic == PZSTD_MAGIC {
+            Box::new(zstd::Decoder::new(source)?)
         } else {
             Box::new(source)
         };
@@ -272,7 +277,9 @@ fn open_error_text(magic: &[u8]) -> &'static str {
         [0xd4, 0xc3, 0xb2, 0xa1] | [0xa1, 0xb2, ..] | [0x4d, 0x3c, 0xb2, 0xa1] | b"\n\r\r\n" => {
             "the file header is truncated or corrupt"
         }
-        [0x28, 0xb5, 0x2f, 0xfd] => "it is compressed with zstd. Use: zstdcat FILE | kraftshark -",
+        _ if magic == ZSTD_MAGIC || magic == PZSTD_MAGIC => {
+            "it is compressed with zstd, and is corrupt, needs a very large window, or has no capture inside. Try: zstdcat --long=31 FILE | kraftshark -"
+        }
         [0x04, 0x22, 0x4d, 0x18] => "it is compressed with lz4. Use: lz4cat FILE | kraftshark -",
         _ => {
             "it is not a capture in pcap or pcapng format. If Wireshark opens it, convert it: editcap -F pcapng FILE NEW"

@@ -83,7 +83,7 @@ pub(crate) enum Innermost<'a> {
     Dns(IpPayload<'a>),
     Fragment(IpFragment<'a>),
     /// An ICMP message. Unlike a tunnel, it only quotes another packet.
-    Icmp,
+    Icmp(IpPayload<'a>),
     /// The captured bytes end inside a header.
     EndOfBytes,
     UnknownLinkType(DataLink),
@@ -319,7 +319,7 @@ fn inside_ip_payload(payload: IpPayload<'_>) -> NextLayer<'_> {
     match payload.protocol {
         IpNumber::TCP => Err(Innermost::Tcp(payload)),
         IpNumber::UDP => after_udp(payload),
-        IpNumber::ICMP | IpNumber::IPV6_ICMP => Err(Innermost::Icmp),
+        IpNumber::ICMP | IpNumber::IPV6_ICMP => Err(Innermost::Icmp(payload)),
         IpNumber::GRE => after_gre(bytes),
         IpNumber::IPV4 | IpNumber::IPV6 => Ok(Layer::Ip(bytes)),
         IpNumber::MPLS_IN_IP => after_mpls_label(bytes),

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use etherparse::{IpNumber, TcpSlice};
 use kraft_net::ports::{Ports, resembles_default_port};
-use kraft_net::{IpHeader, MAX_SIZE, SenderRole, TcpHeader, is_kafka_connection, may_start_request};
+use kraft_net::{IpHeader, MAX_SIZE, QuotedSegment, SenderRole, TcpHeader, is_kafka_connection, may_start_request};
 use kraft_protocol::bytes::Tape;
 use pcap_file::DataLink;
 
@@ -27,6 +27,8 @@ pub(crate) enum Transport {
     Tcp(TcpHeader),
     /// A UDP datagram to or from a DNS server, with its sender and its receiver.
     Dns([IpAddr; 2]),
+    /// An ICMP error about this segment.
+    Icmp(QuotedSegment),
     /// Any other protocol, a fragment that completes no datagram, or a packet that cannot be read.
     Other,
 }
@@ -107,12 +109,20 @@ impl PacketParser {
                     captured: payload.captured,
                 };
             }
+            Innermost::Icmp(message) => {
+                let quoted = QuotedSegment::parse(message.captured, message.source.is_ipv6());
+                let transport = quoted.map_or(Transport::Other, Transport::Icmp);
+                return PacketPayload {
+                    transport,
+                    captured: &[],
+                };
+            }
             Innermost::EndOfBytes if truncated_bytes > 0 => skipped.cut_headers += 1,
             Innermost::UnknownLinkType(link) => skipped.unknown_links.get_or_insert((0, link)).0 += 1,
             Innermost::UnknownProtocol if contains_kafka_packet(bytes, truncated_bytes, ports) => {
                 skipped.unknown_tunnels.get_or_insert((0, frame)).0 += 1;
             }
-            Innermost::EndOfBytes | Innermost::UnknownProtocol | Innermost::Fragment(_) | Innermost::Icmp => {}
+            Innermost::EndOfBytes | Innermost::UnknownProtocol | Innermost::Fragment(_) => {}
         }
         PacketPayload::OTHER
     }
@@ -159,7 +169,9 @@ impl PacketParser {
             Innermost::Tcp(segment) => may_be_kafka(segment, ports),
             Innermost::Fragment(inner) => inner.payload.protocol == IpNumber::TCP,
             Innermost::EndOfBytes => true,
-            Innermost::Dns(_) | Innermost::Icmp | Innermost::UnknownLinkType(_) | Innermost::UnknownProtocol => false,
+            Innermost::Dns(_) | Innermost::Icmp(_) | Innermost::UnknownLinkType(_) | Innermost::UnknownProtocol => {
+                false
+            }
         }
     }
 }

@@ -167,6 +167,11 @@ fn dispatch(payload: PacketPayload, frame: FrameRef, streams: &mut StreamTable, 
             sink.observer.on_dns(frame.frame, payload.captured, hosts);
             sink.analysis.on_dns_message(payload.captured, Some(hosts), frame);
         }
+        Transport::Icmp(quoted) => {
+            if let Some(syn) = sink.analysis.state().connections.streams.undelivered_syn(&quoted) {
+                streams.on_segment(&syn, &[], frame, sink);
+            }
+        }
         Transport::Other => {}
     }
 }

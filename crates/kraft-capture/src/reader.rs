@@ -26,7 +26,7 @@ use super::processor::FrameProcessor;
 use super::records::{RecordReader, Records};
 use super::tls::secrets::TlsSecrets;
 
-/// Analyzes a capture file: pcap or pcapng, optionally compressed with gzip.
+/// Analyzes a capture file: pcap or pcapng, optionally compressed with gzip or zstd.
 ///
 /// # Errors
 /// Fails if the file cannot be opened or is not a capture. A truncated or corrupt file is not an error: the report

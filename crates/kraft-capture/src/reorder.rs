@@ -111,6 +111,19 @@ impl OwnedChunk {
             ..self.header
         }
     }
+
+    /// This chunk and `next` as one. Returns `None` unless `next` starts right after the captured bytes.
+    pub(crate) fn followed_by(&self, next: StreamChunk) -> Option<OwnedChunk> {
+        let length = self.bytes.len() as u32;
+        (next.sequence == self.header.sequence.wrapping_add(length)).then(|| OwnedChunk {
+            header: StreamChunk {
+                length: length + next.length,
+                frame_ref: next.frame_ref,
+                ..self.header
+            },
+            bytes: [&self.bytes, next.captured].concat().into(),
+        })
+    }
 }
 
 /// Holds the out-of-order segments of one direction. Its methods pass each chunk that becomes readable to `deliver`.

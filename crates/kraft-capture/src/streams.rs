@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use foldhash::{HashMap, HashSet};
 use kraft_analysis::Analysis;
 use kraft_net::tls::{starts_with_application_data, starts_with_client_hello, starts_with_record};
-use kraft_net::{Route, Side, TcpHeader, proxy};
+use kraft_net::{Route, Side, TcpHeader, is_request_fragment, proxy};
 use kraft_protocol::util::{ConnectionId, FrameRef, TimeDelta, Timestamp};
 
 use super::dissect::{DissectAs, DynSink, FrameContent, PduSink, StreamDissector};
@@ -252,6 +252,8 @@ struct StreamPayload {
     out_of_order_segments: Vec<(Side, OwnedChunk)>,
     /// Whether data of a side was left undissected, so that a dissector must not wait for its first byte.
     has_skipped: [bool; 2],
+    /// Until there is a dissector: the last bytes of a side, if they may be the start of a request.
+    fragment: Option<Box<(Side, OwnedChunk)>>,
 }
 
 impl StreamPayload {
@@ -261,6 +263,7 @@ impl StreamPayload {
             dissector: None,
             out_of_order_segments: Vec::new(),
             has_skipped: [false; 2],
+            fragment: None,
         }
     }
 
@@ -277,9 +280,11 @@ impl StreamPayload {
         sink: &mut DynSink,
     ) {
         let sender = position.route.sender;
+        let mut joined = None;
         if let (Some(chunk), None) = (payload, &self.dissector) {
-            self.dissector = self.recognize(chunk, position, sink).map(Box::new);
+            joined = self.start_dissector(chunk, position, sink);
         }
+        let payload = joined.as_ref().map(OwnedChunk::chunk).or(payload);
         let Some(dissector) = &mut self.dissector else {
             if let Some(chunk) = payload {
                 self.skip_payload(chunk, position);
@@ -309,6 +314,38 @@ impl StreamPayload {
             );
         }
         dissector.add(chunk, sender, position.acks[sender as usize], sink);
+    }
+
+    /// Starts a dissector if a chunk is recognized. If that needed the fragment before it, returns the two as one chunk.
+    fn start_dissector(
+        &mut self,
+        chunk: StreamChunk,
+        position: &StreamPosition,
+        sink: &mut DynSink,
+    ) -> Option<OwnedChunk> {
+        let sender = position.route.sender;
+        let joined = match self.fragment.take().as_deref() {
+            Some((side, fragment)) if *side == sender => fragment.followed_by(chunk),
+            _ => None,
+        };
+        let joined_chunk = joined.as_ref().map(OwnedChunk::chunk);
+        if let Some(both) = joined_chunk {
+            self.dissector = self.recognize(both, position, sink).map(Box::new);
+            if let Some(connection) = self.connection() {
+                sink.analysis.on_joined_start(connection, both.length);
+                return joined;
+            }
+        }
+
+        self.dissector = self.recognize(chunk, position, sink).map(Box::new);
+        let mut candidates = joined_chunk.into_iter().chain([chunk]);
+        if let (None, Some(start)) = (
+            &self.dissector,
+            candidates.find(|start| is_request_fragment(start.captured)),
+        ) {
+            self.fragment = Some(Box::new((sender, OwnedChunk::new(start))));
+        }
+        None
     }
 
     /// The sequence number at which dissection of a side has to start. Returns `None` if it starts with the next segment.
@@ -352,7 +389,7 @@ impl StreamPayload {
             .flatten()
             .find(|port| ports.is_server_port(*port));
 
-        let dissect_as = if let Some(port) = server_port {
+        let dissect_as = if let Some(port) = server_port.or_else(|| analysis.implied_port()) {
             DissectAs::KafkaByPort(port)
         } else if route.ports.iter().any(|port| ports.is_tls_only_port(*port)) && starts_with_record(chunk.captured) {
             DissectAs::Tls

@@ -49,6 +49,8 @@ circumstances! {
     JudgedElsewhere, "judged_elsewhere", Ignored;
     /// The client has closed the connection before a response was due.
     ImpatientClient, "impatient_client", Ignored;
+    /// Messages that may explain or end the failure have an unknown version.
+    UnknownVersion, "unknown_version", Ignored;
 
     /// A broker was restarted after a controlled shutdown.
     PlannedRestart, "planned_restart", Note;

@@ -343,6 +343,9 @@ impl Serialize for MessageLine<'_> {
         object.serialize_entry("api", &dissection.api_name())?;
         object.serialize_entry("api_key", &dissection.api.map(|(key, _)| key))?;
         object.serialize_entry("api_version", &dissection.api.map(|(_, version)| version))?;
+        if let Some(layout) = dissection.older_layout() {
+            object.serialize_entry("layout_version", &layout)?;
+        }
         object.serialize_entry("client_id", &self.client_id())?;
         object.serialize_entry("size", &pdu.length)?;
         object.serialize_entry("header", &self.part(header::is_header))?;

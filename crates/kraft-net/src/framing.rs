@@ -188,6 +188,15 @@ pub fn may_start_request(bytes: &[u8]) -> bool {
     i16::from(key) <= MAX_API_KEY && i16::from(version) <= MAX_API_VERSION
 }
 
+/// Whether `bytes` may be the start of a request that the next segment continues, such as a size prefix. If they are not
+/// recognized by themselves, a host tries again with both segments.
+pub fn is_request_fragment(bytes: &[u8]) -> bool {
+    /// Any request is recognized by fewer bytes than this.
+    const MAX_LENGTH: usize = 1024;
+    let is_incomplete = read_u32(bytes).is_none_or(|size| size as usize > bytes.len() - SIZE_PREFIX_LENGTH as usize);
+    bytes.first() == Some(&0) && bytes.len() < MAX_LENGTH && is_incomplete && has_possible_api(bytes)
+}
+
 /// Whether the API key and version of a request are possible, as far as they were captured. If a valid client id
 /// follows, an impossible version is a bug in a Kafka client rather than another protocol.
 fn has_possible_api(request: &[u8]) -> bool {

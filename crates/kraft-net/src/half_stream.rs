@@ -51,6 +51,8 @@ pub struct PayloadAnalysis {
     pub(crate) extension: u32,
     /// Whether the segment starts after bytes that were not captured.
     pub follows_hole: bool,
+    /// Whether the payload is known to start right after the SYN or the previous data.
+    pub(crate) is_next: bool,
     /// Whether the payload is new, although the capture already has its acknowledgment.
     pub is_late: bool,
     /// For the retransmission of a lost segment: since when its bytes have been missing. `None` for a tail loss probe
@@ -154,6 +156,7 @@ impl HalfStream {
             analysis.follows_hole = true;
         }
         if range.length() > 0 {
+            analysis.is_next = distance == 0 && self.is_next_seq_exact;
             self.is_next_seq_exact = true;
             if distance < 0 {
                 analysis = self.on_repeated_segment(segment, capacity);
@@ -261,6 +264,7 @@ impl HalfStream {
                 0
             },
             follows_hole: false,
+            is_next: false,
             is_late: fills_hole && self.is_acknowledged(range.end),
             lost_since,
         }
@@ -394,6 +398,14 @@ impl HalfStream {
     /// Whether any segment of the sender was captured.
     pub(super) const fn is_captured(&self) -> bool {
         self.next_seq.is_some()
+    }
+
+    /// Whether `ack` may acknowledge the captured bytes. An unrelated connection has a number that is far from them.
+    pub(super) fn is_plausible_ack(&self, ack: u32) -> bool {
+        /// The default limit of a send buffer in Linux (`tcp_wmem`).
+        const MAX_IN_FLIGHT: u32 = 4 << 20;
+        self.next_seq
+            .is_some_and(|next| seq_distance(ack, next).unsigned_abs() <= MAX_IN_FLIGHT)
     }
 
     /// Whether the acknowledgment number `ack` is beyond all that was captured of the sender, which may be nothing.

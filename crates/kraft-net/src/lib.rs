@@ -13,6 +13,8 @@ mod dns;
 mod framing;
 mod gaps;
 mod half_stream;
+mod icmp;
+mod icmp_error;
 mod payload;
 mod pdus;
 pub mod ports;
@@ -39,9 +41,11 @@ pub use decryption::{DecryptionFailure, DecryptionOutcome};
 pub use dns::{DnsKind, DnsMessage, RecentDnsMessages, without_search_domains};
 pub use framing::{
     ExpectedPdus, ForeignProtocol, Framer, MAX_API_KEY, MAX_SIZE, PduLength, PduProgress, SIZE_PREFIX_LENGTH, Segment,
-    SnapLength, detect_foreign_protocol, may_start_request, pdu_length, starts_with_http_request,
+    SnapLength, detect_foreign_protocol, is_request_fragment, may_start_request, pdu_length, starts_with_http_request,
 };
 pub use gaps::{CaptureGaps, StreamGaps};
+pub use icmp::QuotedSegment;
+pub use icmp_error::IcmpError;
 pub use payload::SentPayload;
 pub use pdus::{ForwardedHeader, NamedBroker, PduHeader, PduIndex, PduKind};
 pub use recognize::{

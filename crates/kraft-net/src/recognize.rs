@@ -7,7 +7,7 @@
 use kraft_protocol::bytes::{ByteReader, Severity, StopReason, StructView, Tape, TapeEvent};
 use kraft_protocol::decode::decode;
 use kraft_protocol::schema::messages::*;
-use kraft_protocol::schema::{api, header, removed_in_kafka_4};
+use kraft_protocol::schema::{Api, api, header, removed_in_kafka_4};
 use kraft_protocol::util::Direction;
 use kraft_protocol::views::{ProduceRequest, View};
 
@@ -19,9 +19,6 @@ pub(super) const CORRELATION_ID_LENGTH: u32 = 4;
 
 /// The number of bytes before the text of the client id. With fewer bytes, a request cannot be recognized.
 pub const HEADER_TO_CLIENT_ID: u32 = 14;
-
-/// A version is plausible if it exceeds the newest known version by at most this much.
-const FUTURE_VERSIONS: i16 = 2;
 
 /// The length in bytes of the longest plausible client id.
 const MAX_CLIENT_ID: usize = 255;
@@ -124,7 +121,7 @@ pub fn request_likelihood(captured: &[u8], length: u32) -> RequestLikelihood {
     let Some(api) = api(key) else {
         return RequestLikelihood::None;
     };
-    if version < 0 || version > api.versions().last.saturating_add(FUTURE_VERSIONS) {
+    if version < 0 || version > api.versions().last.saturating_add(Api::FUTURE_VERSIONS) {
         return RequestLikelihood::None;
     }
 
@@ -568,7 +565,7 @@ mod tests {
         for pdu in [
             request(95, 0, b"3"),
             request(-1, 0, b"3"),
-            request(BROKER_REGISTRATION_REQUEST.key, 7, b"3"),
+            request(BROKER_REGISTRATION_REQUEST.key, 8, b"3"),
             request(BROKER_REGISTRATION_REQUEST.key, -1, b"3"),
         ] {
             assert_eq!(likelihood_of(&pdu), RequestLikelihood::None);

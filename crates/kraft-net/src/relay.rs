@@ -52,6 +52,14 @@ impl ProxyHost {
             ProxyHost::Address(address)
         }
     }
+
+    /// The host of a client of `server`. From a loopback address, such as Istio's 127.0.0.6, it only reaches its own host.
+    pub fn of_client(client: Name, server: Endpoint, names: &NameTable) -> ProxyHost {
+        match ProxyHost::of(client, names) {
+            ProxyHost::Loopback => ProxyHost::of(server.host, names),
+            host @ ProxyHost::Address(_) => host,
+        }
+    }
 }
 
 /// A request, and the connection on which it was sent.
@@ -76,8 +84,12 @@ impl WatchedRequest {
     fn possible_proxies(&self) -> impl Iterator<Item = ProxyHost> {
         let hosts = [self.sender, ProxyHost::Loopback];
         // A request that stays on its host does not go to a container.
-        let count = if self.sender == self.receiver { 1 } else { 2 };
+        let count = if self.is_local() { 1 } else { 2 };
         hosts.into_iter().take(count)
+    }
+
+    fn is_local(&self) -> bool {
+        self.sender == self.receiver
     }
 }
 
@@ -137,11 +149,11 @@ impl RelayedRequests {
 
     fn find_inbound_at(&self, proxy: ProxyHost, request: &WatchedRequest) -> Option<WatchedRequest> {
         let identical = self.requests.get(&(proxy, request.hash))?;
-        // Two requests to the same server come from two clients.
+        // Two requests to the same server come from two clients, unless a sidecar on its host passes one on.
         let mut candidates = identical
             .inbound
             .iter()
-            .filter(|inbound| inbound.server != request.server);
+            .filter(|inbound| inbound.server != request.server || (request.is_local() && !inbound.is_local()));
         candidates.nth(identical.outbound.len()).copied()
     }
 

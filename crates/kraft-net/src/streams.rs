@@ -6,15 +6,19 @@
 //! Behind a NAT, a packet keeps its header but gets other addresses, so a whole connection appears twice. Each of the two
 //! *legs* is tracked on its own, and one of them is marked as the copy. The leg on the client's side counts, because it
 //! has the addresses that the client uses.
+//!
+//! A service mesh sends connections to a *sidecar* with iptables REDIRECT. In the pod, the client's packets are then captured
+//! on their way to localhost, and the responses with the server's original address. These two *halves* are one stream.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use foldhash::HashMap;
-use kraft_protocol::util::{ConnectionId, FrameRef, NumberedList, TimeDelta, Timestamp};
+use kraft_protocol::util::{ConnectionId, Direction, FrameRef, NumberedList, TimeDelta, Timestamp};
 
 use super::decryption::DecryptionOutcome;
 use super::gaps::StreamGaps;
 use super::half_stream::PayloadKind;
+use super::icmp::QuotedSegment;
 use super::ports::Ports;
 use super::recent::{Fingerprint, RecentPacket, RecentPackets};
 use super::recognize::Side;
@@ -103,6 +107,8 @@ pub struct TcpStream {
     pub last_frame: FrameRef,
     /// The address of each side.
     pub addresses: [SocketAddr; 2],
+    /// The local proxy to which the client's packets are redirected. `addresses` has their original destination.
+    pub sidecar: Option<SocketAddr>,
     /// Whether the first segment or the handshake had numbers that look random.
     has_random_numbers: bool,
     /// Whether the stream has taken over from another leg that has ended. The messages in between count on neither.
@@ -118,6 +124,7 @@ impl TcpStream {
             is_surveyed: false,
             is_skipped: false,
             decryption: None,
+            sidecar: None,
             last_frame: frame,
             addresses: match sender {
                 Side::A => [header.source, header.destination],
@@ -184,6 +191,11 @@ impl TcpStream {
         self.tcp.has_proxy_header
     }
 
+    /// Whether the headers come from a real TCP stack, and not from a program that generates captures.
+    pub fn has_real_headers(&self) -> bool {
+        self.has_random_numbers && self.tcp.has_timestamps_or_ids()
+    }
+
     /// The state of the connection after a segment.
     pub fn to_frame(&self, segment: &TrackedSegment) -> TcpFrame {
         let halves = self.tcp.halves.each_ref();
@@ -196,6 +208,7 @@ impl TcpStream {
             client: self.tcp.client,
             addresses: self.addresses,
             translated_server: self.translated_server(),
+            sidecar: self.sidecar,
             is_tls: self.tcp.is_tls,
             has_proxy_header: self.tcp.has_proxy_header,
             sent: halves.map(|half| half.bytes_sent()),
@@ -251,12 +264,22 @@ impl TrackedSegment {
     }
 }
 
+/// The stream to which a [`StreamKey`] leads.
+#[derive(Clone, Copy, Debug)]
+struct StreamEntry {
+    index: u32,
+    /// Whether side A of the key is side B of the stream. The halves of a redirected connection have different ports.
+    is_reversed: bool,
+}
+
 /// The TCP connections of a capture.
 #[derive(Debug, Default)]
 pub struct TcpStreams {
     streams: NumberedList<TcpStream>,
-    /// The index of the newest connection between each pair of addresses.
-    indexes: HashMap<StreamKey, u32>,
+    /// The newest connection between each pair of addresses.
+    indexes: HashMap<StreamKey, StreamEntry>,
+    /// The index of the newest stream that may be one half of a redirected connection, by its client and its direction.
+    halves: HashMap<(SocketAddr, Direction), u32>,
     recent: RecentPackets,
 }
 
@@ -268,7 +291,29 @@ impl TcpStreams {
 
     /// The newest connection between these addresses, if there is one.
     pub fn find(&self, key: StreamKey) -> Option<&TcpStream> {
-        self.get(*self.indexes.get(&key)?)
+        self.get(self.indexes.get(&key)?.index)
+    }
+
+    /// The index of the newest connection with the addresses of a segment, and the side that has sent it.
+    #[inline]
+    fn locate(&self, header: &TcpHeader) -> Option<(u32, Side)> {
+        let (key, sender) = StreamKey::of(header);
+        let entry = self.indexes.get(&key)?;
+        Some((entry.index, if entry.is_reversed { sender.other() } else { sender }))
+    }
+
+    /// The header of the SYN that an ICMP error quotes. Returns `None` if it quotes another segment, or comes too late.
+    pub fn undelivered_syn(&self, quoted: &QuotedSegment) -> Option<TcpHeader> {
+        let header = quoted.header;
+        let known = self
+            .locate(&header)
+            .and_then(|(index, sender)| Some((self.get(index)?, sender)));
+        let is_pending = match known {
+            Some((stream, sender)) if !stream.tcp.is_reopened_by(&header, sender) => stream.tcp.is_connecting(),
+            // If ARP fails, the SYN itself is never sent.
+            _ => quoted.has_syn_flag,
+        };
+        is_pending.then_some(header)
     }
 
     /// All connections that were not evicted, with their indexes.
@@ -286,17 +331,16 @@ impl TcpStreams {
     /// Whether a segment acknowledges more than was captured of its receiver so far, which may be nothing.
     pub fn acks_unseen(&self, header: &TcpHeader) -> bool {
         let Some(ack) = header.ack else { return false };
-        let (key, sender) = StreamKey::of(header);
-        match self.find(key) {
-            Some(stream) => stream.tcp.halves[sender.other() as usize].is_beyond_capture(ack),
-            None => true,
-        }
+        let Some((index, sender)) = self.locate(header) else {
+            return true;
+        };
+        self.get(index)
+            .is_none_or(|stream| stream.tcp.halves[sender.other() as usize].is_beyond_capture(ack))
     }
 
     /// Processes the next segment of the capture.
     pub fn on_segment(&mut self, header: &TcpHeader, frame: FrameRef, ports: &Ports) -> TrackedSegment {
-        let (key, sender) = StreamKey::of(header);
-        let index = self.find_or_add(key, header, sender, frame);
+        let (index, sender) = self.find_or_add(header, frame);
         let stream = self.stream_mut(index);
         let mut segment = TrackedSegment {
             stream: index,
@@ -366,16 +410,63 @@ impl TcpStreams {
         self.promote_if_needed(header, segment, ports);
     }
 
-    /// The index of the connection of a segment, which is added if it is new.
-    fn find_or_add(&mut self, key: StreamKey, header: &TcpHeader, sender: Side, frame: FrameRef) -> u32 {
-        if let Some(&index) = self.indexes.get(&key) {
-            if !self.stream_mut(index).tcp.is_reopened_by(header, sender) {
-                return index;
-            }
+    /// The index of the connection of a segment, which is added if it is new, and the side that has sent the segment.
+    fn find_or_add(&mut self, header: &TcpHeader, frame: FrameRef) -> (u32, Side) {
+        let known = self.locate(header);
+        // If a port is used again, the addresses of the response to a redirected SYN still lead to the previous connection.
+        if let (Some(known), false) = (known, header.is_syn || header.is_rst) {
+            return known;
         }
-        let index = self.streams.push(TcpStream::new(header, sender, frame));
-        self.indexes.insert(key, index);
-        index
+        let known = known.filter(|(index, sender)| !self.stream_mut(*index).tcp.is_reopened_by(header, *sender));
+
+        let (key, side_in_key) = StreamKey::of(header);
+        let (index, sender) = self.join_halves(header).or(known).unwrap_or_else(|| {
+            let index = self.streams.push(TcpStream::new(header, side_in_key, frame));
+            if is_redirected(header) {
+                self.halves.insert((header.source, Direction::Request), index);
+            } else if header.ack.is_some() {
+                self.halves.insert((header.destination, Direction::Response), index);
+            }
+            (index, side_in_key)
+        });
+        let is_reversed = sender != side_in_key;
+        self.indexes.insert(key, StreamEntry { index, is_reversed });
+        (index, sender)
+    }
+
+    /// Adds the first segment of one half of a redirected connection to the stream of the other half. Returns that stream and
+    /// the sender, or `None` if there is no such stream.
+    fn join_halves(&mut self, header: &TcpHeader) -> Option<(u32, Side)> {
+        let is_from_client = is_redirected(header);
+        let (client, server, other_half) = if is_from_client {
+            (header.source, header.destination, Direction::Response)
+        } else {
+            (header.destination, header.source, Direction::Request)
+        };
+        let index = *self.halves.get(&(client, other_half))?;
+        let stream = self.streams.get_mut(index)?;
+        let client_side = if stream.addresses[Side::A as usize] == client {
+            Side::A
+        } else {
+            Side::B
+        };
+        let sender = if is_from_client {
+            client_side
+        } else {
+            client_side.other()
+        };
+        let known_server = &mut stream.addresses[client_side.other() as usize];
+        if *known_server == server || !stream.tcp.is_first_reply(header, sender) {
+            return None;
+        }
+
+        // A refusal keeps the address of the sidecar, because it is the sidecar that is not running.
+        if is_from_client {
+            stream.sidecar = Some(server);
+        } else if !header.is_rst {
+            stream.sidecar = Some(std::mem::replace(known_server, server));
+        }
+        Some((index, sender))
     }
 
     /// Compares a segment with an earlier one of its connection that had the same header. Returns `None` if the segment
@@ -518,7 +609,8 @@ impl TcpStreams {
 
     /// Evicts the connections for which `is_live` is false. If one resumes, it is treated as a new connection.
     pub fn retain(&mut self, is_live: impl Fn(u32) -> bool) {
-        self.indexes.retain(|_, index| is_live(*index));
+        self.indexes.retain(|_, entry| is_live(entry.index));
+        self.halves.retain(|_, index| is_live(*index));
         self.streams.retain(|index, stream| {
             stream.tcp.shrink();
             is_live(index)
@@ -530,6 +622,12 @@ impl TcpStreams {
 fn has_random_number(header: &TcpHeader) -> bool {
     let numbers = [Some(header.seq), header.ack, header.tsval];
     numbers.into_iter().flatten().any(|number| number >= MIN_RANDOM_NUMBER)
+}
+
+/// Whether a segment goes to localhost from another address, as it does after REDIRECT.
+fn is_redirected(header: &TcpHeader) -> bool {
+    let receiver = header.destination.ip();
+    (receiver == Ipv4Addr::LOCALHOST || receiver == Ipv6Addr::LOCALHOST) && !header.source.ip().is_loopback()
 }
 
 /// Whether two connections, each given as its client and its server, have the same ports and one host in common.
@@ -549,7 +647,8 @@ fn differs_only_in_client_port(
 /// The fields of a header that no router, bridge or NAT changes.
 fn fingerprint_of(header: &TcpHeader) -> Fingerprint {
     let pair = |high: u32, low: u32| (u64::from(high) << 32) | u64::from(low);
-    let flags = [header.is_syn, header.is_fin, header.is_rst, header.ack.is_some()].map(u8::from);
+    let is_rejected = header.is_rst || header.icmp_error.is_some();
+    let flags = [header.is_syn, header.is_fin, is_rejected, header.ack.is_some()].map(u8::from);
     let id_and_window = (u32::from(header.ip_id) << 16) | u32::from(header.window);
     Fingerprint::default()
         .with(pair(header.seq, header.ack.unwrap_or(0)))

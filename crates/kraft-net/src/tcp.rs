@@ -10,6 +10,7 @@ use kraft_protocol::util::{FrameRef, TimeDelta};
 
 use super::framing::{ForeignProtocol, detect_foreign_protocol};
 use super::gaps::StreamGaps;
+use super::icmp_error::IcmpError;
 use super::proxy;
 use super::recognize::Side;
 use super::sequence::SeqRange;
@@ -96,6 +97,8 @@ pub struct TcpHeader {
     pub proxy_header: u32,
     /// Whether the first four bytes of the payload are the length of its rest, as if it were one Kafka message.
     pub(crate) is_size_prefixed: bool,
+    /// `None` unless the frame is an ICMP error, which only quotes this SYN.
+    pub(crate) icmp_error: Option<IcmpError>,
 }
 
 impl TcpHeader {
@@ -119,6 +122,7 @@ impl TcpHeader {
             is_tls: detect_foreign_protocol(tcp.payload()) == Some(ForeignProtocol::Tls),
             proxy_header: proxy::header_length(tcp.payload()),
             is_size_prefixed: length > 4 && tcp.payload().starts_with(&(length - 4).to_be_bytes()),
+            icmp_error: None,
         }
     }
 
@@ -184,6 +188,8 @@ pub struct TcpFrame {
     pub addresses: [SocketAddr; 2],
     /// The server's address behind a NAT, if the connection was also captured there.
     pub translated_server: Option<SocketAddr>,
+    /// The local proxy that really is at the server's end, if the connection is redirected.
+    pub sidecar: Option<SocketAddr>,
     /// Whether the client's first data was TLS.
     pub is_tls: bool,
     /// Whether the client's first data was a PROXY protocol header.
@@ -220,6 +226,8 @@ pub enum TcpEvent {
     Accepted,
     /// The server refuses the connection.
     Refused,
+    /// An ICMP error says that the SYN was not delivered.
+    Unreachable(IcmpError),
     /// The first FIN or RST of the connection.
     Closed,
     /// The client keeps retransmitting data that the server does not acknowledge. If the TCP handshake was not

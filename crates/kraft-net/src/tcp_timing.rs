@@ -163,8 +163,9 @@ impl TcpTiming {
     /// Processes a segment, before the messages in it are decoded. `continues_message` is true if the sender's previous
     /// segment ended inside a message.
     pub fn on_segment(&mut self, segment: &TimedSegment, continues_message: bool) {
-        // A keep-alive or a window probe has at most one byte.
-        if segment.header.payload_range().length() > 1 {
+        // A keep-alive repeats one byte, and a FIN counts as one.
+        let is_new_byte = segment.header.length == 1 && segment.analysis.payload.is_next;
+        if segment.header.payload_range().length() > 1 || is_new_byte {
             self.on_data(segment, continues_message);
         }
         if let Some(ack) = segment.header.ack {

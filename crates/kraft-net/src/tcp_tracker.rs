@@ -1,7 +1,7 @@
 //! Tracks a TCP connection from the headers of its segments. This is the only model of TCP: the diagnosis, the latency
 //! breakdown and the list of capture defects all use its results, in Wireshark and without it.
 
-use kraft_protocol::util::Timestamp;
+use kraft_protocol::util::{TimeDelta, Timestamp};
 
 use super::gaps::StreamGaps;
 use super::half_stream::{AckAnalysis, HalfStream, PayloadAnalysis, PayloadKind, Transmission};
@@ -14,6 +14,8 @@ use super::tcp::{TcpEvent, TcpHeader, WindowScale, seen};
 const CAPACITY_IF_DISSECTED: usize = 256;
 /// The number for other connections. Only their oldest segment matters, and a capture may have very many of them.
 const CAPACITY_IF_FOREIGN: usize = 2;
+/// The longest time for which a receiver may delay an ACK (RFC 9293, section 3.8.6.3).
+const MAX_ACK_DELAY: TimeDelta = TimeDelta::from_millis(500);
 
 /// How a segment relates to the earlier segments of its connection, like Wireshark's `tcp.analysis` flags.
 #[derive(Clone, Copy, Debug, Default)]
@@ -73,6 +75,12 @@ pub struct TcpTracker {
     sides: [SideState; 2],
     /// Whether a side is known to receive from its peer: it has acknowledged a SYN or new data.
     peer_responds: bool,
+    /// Whether an ICMP error has quoted the SYN.
+    has_icmp_error: bool,
+    /// Whether a segment has had nothing but an acknowledgment.
+    pub has_empty_ack: bool,
+    /// Whether data has waited for its first captured acknowledgment for longer than TCP may delay one.
+    pub has_overdue_ack: bool,
 }
 
 impl TcpTracker {
@@ -80,6 +88,24 @@ impl TcpTracker {
     pub(super) fn is_reopened_by(&self, header: &TcpHeader, sender: Side) -> bool {
         let is_syn = header.is_syn && header.ack.is_none();
         is_syn && self.sides[sender as usize].initial_seq != Some(header.seq)
+    }
+
+    /// Whether nothing of `sender` was captured yet, and its segment acknowledges what the other side has sent.
+    pub(super) fn is_first_reply(&self, header: &TcpHeader, sender: Side) -> bool {
+        let peer = &self.halves[sender.other() as usize];
+        !self.halves[sender as usize].is_captured() && header.ack.is_some_and(|ack| peer.is_plausible_ack(ack))
+    }
+
+    /// Whether the SYN has had neither a response nor an ICMP error.
+    pub(super) const fn is_connecting(&self) -> bool {
+        self.completeness == seen::SYN && !self.has_icmp_error
+    }
+
+    /// Whether a side sends its clock, or numbers its IP packets.
+    pub(super) fn has_timestamps_or_ids(&self) -> bool {
+        self.sides
+            .iter()
+            .any(|side| side.newest_tsval.is_some() || side.has_ip_ids)
     }
 
     /// Processes the next segment. `is_dissected` says whether the payload of the connection is read.
@@ -126,16 +152,14 @@ impl TcpTracker {
             let peer = &mut self.halves[sender.other() as usize];
             self.peer_responds |= peer.highest_ack().is_some_and(|previous| previous != ack);
             analysis.ack = peer.on_ack(ack, time);
+            self.has_overdue_ack |= analysis.ack.rtt_sample > Some(MAX_ACK_DELAY);
         }
 
         let has_new_bytes = matches!(analysis.payload.kind, PayloadKind::New | PayloadKind::PartlyNew);
         let has_new_ack = self.ack_for(sender.other()) != ack_before;
         analysis.is_old = is_clock_behind && !has_new_bytes && !has_new_ack && self.completeness == flags_before;
-        let is_half_open = flags_before & (seen::SYN_ACK | seen::ACK | seen::DATA) == seen::SYN_ACK;
-        if header.is_syn && header.ack.is_none() && is_half_open && flags_before & seen::SYN != 0 && !analysis.is_old {
-            analysis.event = Some(TcpEvent::SynAfterAccept);
-        } else if !analysis.is_old {
-            analysis.event = self.event_of(flags_before, sender, analysis.payload.kind);
+        if !analysis.is_old {
+            analysis.event = self.event_of(header, flags_before, sender, analysis.payload.kind);
         }
         if matches!(analysis.event, Some(TcpEvent::Syn | TcpEvent::SynRetransmitted)) {
             self.syns = self.syns.saturating_add(1);
@@ -235,10 +259,20 @@ impl TcpTracker {
             self.has_proxy_header = header.proxy_header > 0;
         }
         self.peer_responds |= is_first_data && self.client.is_some();
+        self.has_empty_ack |= flags == seen::ACK;
+        self.has_icmp_error |= header.icmp_error.is_some();
         self.completeness |= flags;
     }
 
-    fn event_of(&self, flags_before: u8, sender: Side, payload: PayloadKind) -> Option<TcpEvent> {
+    fn event_of(&self, header: &TcpHeader, flags_before: u8, sender: Side, payload: PayloadKind) -> Option<TcpEvent> {
+        if let Some(error) = header.icmp_error {
+            return Some(TcpEvent::Unreachable(error));
+        }
+        let is_half_open = flags_before & (seen::SYN_ACK | seen::ACK | seen::DATA) == seen::SYN_ACK;
+        if header.is_syn && header.ack.is_none() && is_half_open && flags_before & seen::SYN != 0 {
+            return Some(TcpEvent::SynAfterAccept);
+        }
+
         let is_from_client = self.client == Some(sender);
         let is_retransmission = matches!(payload, PayloadKind::Repeated | PayloadKind::PartlyNew);
         let is_lost = is_retransmission && self.halves[sender as usize].lost_segment_size() > 0;

@@ -464,6 +464,8 @@ pub enum NotReadReason {
     PacketsCut,
     /// Only one direction of some connections was captured.
     OneDirection,
+    /// A filter has kept the segments with data, and removed handshakes and acknowledgments.
+    Filtered,
     /// The clock stepped back, the clocks of two files differ, or packets are not in the order in which they were sent.
     Clock,
     /// Frames have an unknown link type, or messages have an unknown API or version.

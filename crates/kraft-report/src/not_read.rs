@@ -12,6 +12,7 @@ use super::{NotRead, NotReadReason, unnamed_topics};
 
 /// Confluent Server and others number their own APIs from here on.
 const FIRST_VENDOR_API_KEY: i16 = 10_000;
+const UPDATE_DEFINITIONS: &str = "Use a newer wireshark-kraft, or update its message definitions (docs/maintaining.md)";
 
 /// The place of `tcp.reassemble_out_of_order` in the GUI.
 const REASSEMBLY_PREFERENCE: &str = "Edit > Preferences > Protocols > TCP > Reassemble out-of-order segments";
@@ -178,6 +179,8 @@ impl NotReadList<'_> {
             account: state.byte_account(),
             entries: Vec::new(),
         };
+        // A filter also explains the packets that seem to be dropped.
+        list.add_filtered();
         for (reason, unread) in list.account.unread.clone() {
             list.add_unread_bytes(reason, unread);
         }
@@ -227,6 +230,7 @@ impl NotReadList<'_> {
             UnreadReason::OutOfOrder => self.add_out_of_order(count, unread.first),
             UnreadReason::Incomplete => self.add_incomplete(count, unread.first),
             UnreadReason::UnknownApi => self.add_unknown_apis(count, unread.first),
+            UnreadReason::OlderLayout => self.add_older_layouts(count, unread.first),
             UnreadReason::Doubtful => self.add_doubtful_messages(count, unread.first),
             UnreadReason::Evicted => self.add_evictions("large messages at a time", count),
         }
@@ -434,29 +438,38 @@ impl NotReadList<'_> {
     }
 
     fn add_unknown_apis(&mut self, count: u64, first: UnreadExample) {
-        let (Some((key, version)), 1..) = (first.api, count) else {
-            return;
-        };
+        let Some((key, version)) = first.api else { return };
         let api: Sentence = match schema::api(key) {
             Some(api) => api.name.into(),
             None => say!("API key {key}", key),
         };
-        let requests = match count {
-            1 => say!("A request has"),
-            _ => say!("{count} requests have", count = count as i64),
-        };
+
         let text = say!(
-            "{requests} an API or a version that is unknown here, first {api} v{version}",
-            requests,
+            "{messages} an API or a version that is unknown here, first {api} v{version}",
+            messages = messages_have(count),
             api,
             version
         );
         let remedy = if key >= FIRST_VENDOR_API_KEY {
             "Keys from 10000 on are extensions of a vendor, which Apache Kafka does not define"
         } else {
-            "Use a newer wireshark-kraft, or update its message definitions (docs/maintaining.md)"
+            UPDATE_DEFINITIONS
         };
         self.push(NotReadReason::Undecoded, count, text, remedy);
+    }
+
+    fn add_older_layouts(&mut self, count: u64, first: UnreadExample) {
+        let Some((key, version)) = first.api else { return };
+        let Some(api) = schema::api(key) else { return };
+        let text = say!(
+            "{messages} a newer version than is known here, first {api} v{version}. Such messages are decoded with the \
+             newest known layout (v{layout}), but not diagnosed",
+            messages = messages_have(count),
+            api = api.name,
+            version,
+            layout = api.versions().last
+        );
+        self.push(NotReadReason::Undecoded, count, text, UPDATE_DEFINITIONS);
     }
 
     fn add_doubtful_messages(&mut self, count: u64, first: UnreadExample) {
@@ -475,6 +488,21 @@ impl NotReadList<'_> {
             );
             let remedy = "If these are exported PDUs, also run the report on the original capture";
             self.push(NotReadReason::PacketsMissing, count, text, remedy);
+        }
+    }
+
+    /// Adds an entry if most connections lack their segments without data, as after saving the displayed packets.
+    fn add_filtered(&mut self) {
+        let count = self.account.filtered;
+        if count > self.account.with_control_segments {
+            let text = say!(
+                "The capture was likely filtered: it has no TCP handshake and no empty ACK of {some}, so failed and \
+                 closed connections may be missing",
+                some = self.share_of_connections(count)
+            );
+            let remedy =
+                "Use the original capture. To make it smaller, filter by host or port, or use kraftshark extract";
+            self.push(NotReadReason::Filtered, count, text, remedy);
         }
     }
 
@@ -613,12 +641,20 @@ fn connections_to(count: u64, first: UnreadExample) -> Sentence {
     }
 }
 
+fn messages_have(count: u64) -> Sentence {
+    match count {
+        1 => say!("A message has"),
+        _ => say!("{count} messages have", count = count as i64),
+    }
+}
+
 /// The text that completes "3 of 5 connections have ...", and the remedy.
 fn describe_failure(failure: DecryptionFailure) -> (String, &'static str) {
     match failure {
         DecryptionFailure::NoKeys => (
             "no keys".to_owned(),
-            "The TLS key log lacks a secret of each such handshake. Log the keys of all clients, or those of the broker, during the capture. See docs/tls.md",
+            "No secret in the TLS key log has the client random or the session id of such a handshake. Log the keys of all \
+             clients, or those of the broker, during the capture. For TLS 1.2 with Java, see docs/tls.md",
         ),
         DecryptionFailure::UnsupportedSuite(suite) => (
             format!("the cipher suite {}, which kraftshark does not decrypt", suite.name()),

@@ -1,9 +1,11 @@
 //! Moves what is known about a topic id to its name, once it has one.
 //!
 //! Until then, a placeholder stands for the topic. A response, the metadata log or an inference gives the name to the
-//! [`NameTable`](kraft_protocol::util::NameTable), and from then on, messages with that id are read as if they had the name.
+//! [`NameTable`], and from then on, messages with that id are read as if they had the name.
 
-use kraft_protocol::util::PduId;
+use kraft_protocol::bytes::StructView;
+use kraft_protocol::util::{NameKind, NameTable, PduId};
+use kraft_protocol::views::{TopicNamingResponse, View};
 
 use super::partition::producer_account::ProducerAccount;
 use super::partition::reader_account::ReaderAccount;
@@ -16,6 +18,19 @@ use crate::facts::TopicPartition;
 const PROMPT_MERGES: u32 = 1000;
 /// The number of PDUs that allow one further merge.
 const PDUS_PER_MERGE: u32 = 1000;
+
+/// Records the names that a message gives to topic ids, if it has any.
+pub(crate) fn record_topic_names(message: StructView, pdu: PduId, names: &mut NameTable) {
+    let Some(response) = message.cast::<TopicNamingResponse>() else {
+        return;
+    };
+    for topic in response.topics() {
+        if let (Some(name), Some(id)) = (topic.name(), topic.topic_id()) {
+            let topic = names.intern(NameKind::Topic, name);
+            names.record_topic_name(id, topic, pdu);
+        }
+    }
+}
 
 /// Moves the state that is stored under the placeholders of newly named topic ids to the topic names. The merge is
 /// postponed if there have been too many merges for the number of PDUs up to `current`.

@@ -84,7 +84,7 @@ Examples:
   kraftshark --table clients ring_*.pcapng
   kraftshark --html --mask kafka.pcap > kafka.html
   kraftshark --json kafka.pcap.gz | jq -r '.problems[].text'
-  sudo tcpdump -i any -U -w - 'tcp or port 53' | kraftshark --follow -
+  sudo tcpdump -i any -U -w - 'tcp or icmp or icmp6 or port 53' | kraftshark --follow -
   kraftshark capture kafka.pcapng -- python3 app.py
 
 Exit status:
@@ -189,7 +189,7 @@ pub(crate) enum Action {
 /// The input of the subcommands that print lines.
 #[derive(Debug, Args)]
 pub(crate) struct ExportInput {
-    /// Captures: pcap or pcapng, with or without gzip, or - for standard input. Several files are merged by time
+    /// Captures: pcap or pcapng, also with gzip or zstd, or - for standard input. Several files are merged by time
     #[arg(value_name = "FILE", required = true)]
     pub files: Vec<PathBuf>,
 
@@ -254,7 +254,7 @@ pub(crate) struct BaselineArguments {
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("target").args(["problem", "warning", "client", "group", "topic"]).required(true).multiple(true)))]
 pub(crate) struct ExtractArguments {
-    /// Captures: pcap or pcapng, with or without gzip. Several files are merged by time
+    /// Captures: pcap or pcapng, also with gzip or zstd. Several files are merged by time
     #[arg(value_name = "FILE", required = true)]
     pub files: Vec<PathBuf>,
 
@@ -350,7 +350,7 @@ pub(crate) struct DecodeArguments {
 /// The arguments of `kraftshark report`.
 #[derive(Debug, Args)]
 pub(crate) struct ReportArguments {
-    /// Captures: pcap or pcapng, with or without gzip, or - for standard input
+    /// Captures: pcap or pcapng, also with gzip or zstd, or - for standard input
     ///
     /// Several files give one report: they are merged by time, and frames are numbered as by mergecap. Traffic inside
     /// ERSPAN, GRE, VXLAN and Geneve is read, too.
@@ -516,7 +516,11 @@ pub(crate) struct CaptureArguments {
     pub java_agent: Option<PathBuf>,
 
     /// The capture filter (BPF), in the syntax of tcpdump
-    #[arg(long, value_name = "FILTER", default_value = "port 53 or (tcp and not port 22)")]
+    #[arg(
+        long,
+        value_name = "FILTER",
+        default_value = "icmp or icmp6 or port 53 or (tcp and not port 22)"
+    )]
     pub capture_filter: String,
 
     #[command(flatten)]

@@ -4,7 +4,7 @@ use std::io::{self, BufWriter, ErrorKind, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use etherparse::{SlicedPacket, TransportSlice};
+use etherparse::{SlicedPacket, TcpSlice, TransportSlice};
 use kraft_capture::Decoder;
 use kraft_export::{Decoded, Validity};
 
@@ -143,25 +143,43 @@ fn read_stream(name: &str, stream: impl Read) -> io::Result<Vec<u8>> {
     parse_hex(text).map_err(|error| fail(format!("is not hex: {error}")))
 }
 
-/// Converts hex to bytes. Of a dump of a whole packet, only the TCP payload is kept.
+/// Converts hex to bytes. Of a dump of whole packets, only the TCP payload of the first connection with data is kept.
 fn parse_hex(text: &str) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
-    let mut has_packets = false;
+    let mut first_ports = None;
+    let mut has_other_connections = false;
     for block in hex::parse(text)? {
-        let payload = tcp_payload(&block);
-        has_packets |= payload.is_some();
-        bytes.extend(payload.unwrap_or(&block));
+        let Some(tcp) = tcp_segment(&block) else {
+            bytes.extend(&block);
+            continue;
+        };
+        if tcp.payload().is_empty() {
+            continue;
+        }
+        let mut ports = [tcp.source_port(), tcp.destination_port()];
+        ports.sort_unstable();
+        if *first_ports.get_or_insert(ports) == ports {
+            bytes.extend(tcp.payload());
+        } else {
+            has_other_connections = true;
+        }
     }
-    if has_packets {
+
+    if first_ports.is_some() {
         print_message(
             "The input has whole packets. Their headers up to TCP are skipped, and offsets do not count them",
+        );
+    }
+    if has_other_connections {
+        print_message(
+            "Only the first of several connections is decoded. For all of them, use: kraftshark messages FILE",
         );
     }
     Ok(bytes)
 }
 
-/// The payload, if `bytes` are exactly one packet with TCP.
-fn tcp_payload(bytes: &[u8]) -> Option<&[u8]> {
+/// The segment, if `bytes` are exactly one packet with TCP.
+fn tcp_segment(bytes: &[u8]) -> Option<TcpSlice<'_>> {
     /// Ethernet pads shorter frames to this length.
     const MIN_FRAME_LENGTH: usize = 60;
     for link_header in LINK_HEADER_LENGTHS {
@@ -173,7 +191,7 @@ fn tcp_payload(bytes: &[u8]) -> Option<&[u8]> {
         };
         let ends_with_payload = tcp.payload().as_ptr_range().end == bytes.as_ptr_range().end;
         if ends_with_payload || bytes.len() == MIN_FRAME_LENGTH {
-            return Some(tcp.payload());
+            return Some(tcp);
         }
     }
     None

@@ -11,7 +11,7 @@ pub(crate) const MAX_INPUT_BYTES: usize = 512 << 20;
 /// allocate any amount of memory.
 const MAX_REPEATED_BYTES: usize = 4 << 20;
 
-const FORMATS: &str = "Give pairs of hex digits, the output of xxd, hexdump -C or Wireshark, or bytes as Python, Java, Go or Node print them";
+const FORMATS: &str = "Give pairs of hex digits, the output of xxd, hexdump -C, tcpdump -X or Wireshark, or bytes as Python, Java, Go or Node print them";
 /// The beginnings of the lines that `tshark -z follow` prints around the data, and `xxd -i` after it.
 const TITLES: [&str; 5] = ["=====", "Follow: ", "Filter: ", "Node ", "unsigned int "];
 
@@ -24,7 +24,11 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Vec<u8>>, String> {
     if let Some(bytes) = printed::parse(text) {
         return Ok(vec![bytes?]);
     }
-    let lines = (1..).zip(text.lines());
+    // Whatever its options are, tcpdump prints a summary before the rows of each packet.
+    let is_from_tcpdump = text.lines().any(is_tcpdump_row);
+    let lines = (1..)
+        .zip(text.lines())
+        .filter(|(_, line)| !is_from_tcpdump || is_tcpdump_row(line));
     let mut first_lines = lines.clone().map(|(_, line)| line).filter(|line| has_data(line));
     let is_dump = first_lines
         .next()
@@ -53,6 +57,12 @@ fn has_data(line: &str) -> bool {
     let line = line.trim();
     let is_comment = line.starts_with('#') || line.starts_with("//");
     !line.is_empty() && !is_comment && !TITLES.iter().any(|title| line.starts_with(title))
+}
+
+/// Whether a line starts with an offset such as `0x0010:`, as those of `tcpdump -x` and `-X` do.
+fn is_tcpdump_row(line: &str) -> bool {
+    let first_word = line.split_whitespace().next().unwrap_or_default();
+    first_word.len() >= "0x0000:".len() && first_word.starts_with("0x") && first_word.ends_with(':')
 }
 
 /// The state while lines without offsets are read.

@@ -13,8 +13,10 @@
 #include <epan/dissectors/packet-ip.h>
 #include <epan/proto_data.h>
 
-/* The number of TCP in an IP header (IANA). */
+/* The numbers of protocols in an IP header (IANA). */
+#define ICMP_PROTOCOL_NUMBER 1
 #define TCP_PROTOCOL_NUMBER 6
+#define ICMPV6_PROTOCOL_NUMBER 58
 
 /*
  * A postdissector is called for every frame, which costs time. Therefore, it is only registered when it is needed: for
@@ -31,6 +33,12 @@ kraft_enable_postdissector(void)
     is_postdissector_enabled = TRUE;
     register_postdissector(postdissector_handle);
 }
+
+/* The connection of a conversation. Each half of a redirected connection is a conversation of its own. */
+typedef struct {
+    guint32 number;       /* from kraft_add_connection() */
+    gboolean is_reversed; /* whether side A by the ports of the conversation is side B of the connection */
+} connection_ref;
 
 /* A copy of one endpoint of a connection, which stays valid after the packet. */
 typedef struct {
@@ -63,10 +71,10 @@ store_endpoint(cached_endpoint *endpoint, const address *addr, guint32 port)
  * can be a new conversation with the same addresses and ports, so entries from before the newest stream are not used.
  */
 typedef struct {
-    guint32 connection;           /* from kraft_add_connection() */
+    connection_ref connection;
     gboolean is_from_first_pass;  /* whether it was looked up on the first pass; false in an empty slot */
     guint32 stream_count;         /* number of TCP streams at that time */
-    cached_endpoint endpoints[2]; /* A and B, as in kraft_pdu */
+    cached_endpoint endpoints[2]; /* indexed by kraft_source_is_b() */
 } cached_connection;
 
 static cached_connection cache[64];
@@ -96,7 +104,7 @@ find_in_cache(packet_info *pinfo)
 }
 
 static const cached_connection *
-add_to_cache(packet_info *pinfo, guint32 connection)
+add_to_cache(packet_info *pinfo, connection_ref connection)
 {
     cached_connection *entry = cache_slot_of(pinfo);
     gboolean is_b = kraft_source_is_b(pinfo);
@@ -134,26 +142,35 @@ connection_of(packet_info *pinfo)
 {
     const cached_connection *cached = find_in_cache(pinfo);
     conversation_t *conversation;
-    guint32 connection;
+    connection_ref *connection;
 
     if (cached)
         return cached;
     conversation = own_conversation(pinfo);
-    connection = GPOINTER_TO_UINT(conversation_get_proto_data(conversation, proto_kraft));
-    if (connection == 0) {
-        const kraft_packet packet = kraft_packet_of(pinfo);
+    connection = (connection_ref *)conversation_get_proto_data(conversation, proto_kraft);
+    if (!connection) {
+        kraft_packet packet = kraft_packet_of(pinfo);
 
-        connection = kraft_add_connection(&packet);
-        conversation_add_proto_data(conversation, proto_kraft, GUINT_TO_POINTER(connection));
+        connection = wmem_new(wmem_file_scope(), connection_ref);
+        connection->number = kraft_add_connection(&packet);
+        connection->is_reversed = packet.sender_is_b != kraft_source_is_b(pinfo);
+        conversation_add_proto_data(conversation, proto_kraft, connection);
         kraft_enable_postdissector();
     }
-    return add_to_cache(pinfo, connection);
+    return add_to_cache(pinfo, *connection);
 }
 
 guint32
 kraft_connection_of(packet_info *pinfo)
 {
-    return connection_of(pinfo)->connection;
+    return connection_of(pinfo)->connection.number;
+}
+
+/* Whether the sender of a packet is side B of its connection. */
+gboolean
+kraft_sender_is_b(packet_info *pinfo)
+{
+    return kraft_source_is_b(pinfo) != connection_of(pinfo)->connection.is_reversed;
 }
 
 /* The side whose port selected this dissector. With heuristics, match_uint is not a port of this packet. */
@@ -163,15 +180,6 @@ server_by_port(packet_info *pinfo, gboolean source_is_b)
     if (pinfo->match_uint == pinfo->destport)
         return !source_is_b;
     return pinfo->match_uint == pinfo->srcport ? source_is_b : -1;
-}
-
-/* The connection to which the payload of a packet belongs. */
-guint32
-kraft_connection_of_payload(packet_info *pinfo)
-{
-    const guint32 connection = kraft_connection_of(pinfo);
-
-    return PINFO_FD_VISITED(pinfo) ? connection : kraft_route_payload(connection);
 }
 
 /*
@@ -190,9 +198,10 @@ void
 kraft_fill_connection(kraft_pdu *pdu)
 {
     packet_info *pinfo = pdu->pinfo;
-    gboolean is_b = kraft_source_is_b(pinfo);
+    const connection_ref connection = connection_of(pinfo)->connection;
+    const gboolean is_b = kraft_source_is_b(pinfo) != connection.is_reversed;
 
-    pdu->connection = kraft_connection_of_payload(pinfo);
+    pdu->connection = PINFO_FD_VISITED(pinfo) ? connection.number : kraft_route_payload(connection.number);
     pdu->sender_is_b = is_b;
     pdu->lacks_direction = pinfo->srcport == pinfo->destport && addresses_equal(&pinfo->src, &pinfo->dst);
     pdu->server = server_by_port(pinfo, is_b);
@@ -207,12 +216,13 @@ kraft_clear_connection_cache(void)
 
 static kraft_reclaimer reclaim_conversation;
 
-/* Passes a segment to Rust. `ip` is what the IP dissector passes to the protocol above it, or NULL. */
-static void
-report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, const proto_tree *tree, void *ip)
+/* Describes an IP payload. `ip` is what the IP dissector passes to the protocol above it, or NULL. */
+static kraft_ip_packet
+ip_packet_of(tvbuff_t *tvb, packet_info *pinfo, void *ip)
 {
     const ws_ip4 *ipv4 = WS_IP4_PTR(ip);
-    const kraft_ip_packet packet = {
+
+    return (kraft_ip_packet){
         .frame = kraft_frame_of(pinfo),
         .time_ns = kraft_nanoseconds(&pinfo->abs_ts),
         .source = (const guint8 *)pinfo->src.data,
@@ -221,40 +231,79 @@ report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, const proto_tree *tree, vo
         .id = ipv4 ? ipv4->ip_id : 0,
         .payload = kraft_segment_of(tvb, NULL),
     };
+}
+
+/* Whether Rust needs an IP payload. An ICMP error quotes the start of one, and so does a fragment that is not reassembled. */
+static gboolean
+is_reported(const packet_info *pinfo)
+{
+    return !PINFO_FD_VISITED(pinfo) && !pinfo->flags.in_error_pkt && !pinfo->fragmented && kraft_is_enabled();
+}
+
+static void
+report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, const proto_tree *tree, void *ip)
+{
+    const kraft_ip_packet packet = ip_packet_of(tvb, pinfo, ip);
     kraft_tcp_hint hint;
 
     if (kraft_may_queue(pinfo, tree) && kraft_queue_header(&packet))
         return;
     hint = kraft_on_tcp_segment(&packet);
-    if (hint == KRAFT_MAY_OPEN)
+    if (hint.may_open)
         kraft_enable_postdissector();
-    else if (hint == KRAFT_RESUMES)
-        reclaim_conversation(pinfo, tvb_get_ntohs(tvb, 0), tvb_get_ntohs(tvb, 2));
+    if (hint.resumes || hint.implied_port)
+        reclaim_conversation(pinfo, tvb_get_ntohs(tvb, 0), tvb_get_ntohs(tvb, 2), hint);
 }
 
-/* Wireshark's TCP dissector. */
-static dissector_handle_t tcp_handle;
+static void
+report_icmp_message(tvbuff_t *tvb, packet_info *pinfo)
+{
+    const kraft_ip_packet packet = ip_packet_of(tvb, pinfo, NULL);
+
+    if (kraft_on_icmp_message(&packet).may_open)
+        kraft_enable_postdissector();
+}
+
+/* Wireshark's own dissectors. */
+static dissector_handle_t tcp_handle, icmp_handle, icmpv6_handle;
 
 static int
 dissect_tcp_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    /* An ICMP error quotes the start of a segment, and so does a fragment that is not reassembled. */
-    const gboolean is_whole_segment = !pinfo->flags.in_error_pkt && !pinfo->fragmented;
-
-    if (!PINFO_FD_VISITED(pinfo) && is_whole_segment && kraft_is_enabled())
+    if (is_reported(pinfo))
         report_tcp_segment(tvb, pinfo, tree, data);
     return call_dissector_only(tcp_handle, tvb, pinfo, tree, data);
+}
+
+static int
+dissect_icmp_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
+{
+    dissector_handle_t owner = pinfo->match_uint == ICMPV6_PROTOCOL_NUMBER ? icmpv6_handle : icmp_handle;
+
+    if (is_reported(pinfo))
+        report_icmp_message(tvb, pinfo);
+    return call_dissector_only(owner, tvb, pinfo, tree, data);
+}
+
+/* Puts a gate in front of the dissector of an IP protocol. Returns that dissector, or NULL if there is none. */
+static dissector_handle_t
+install_gate(guint32 protocol, dissector_t gate)
+{
+    dissector_table_t protocols = find_dissector_table("ip.proto");
+    dissector_handle_t owner = protocols ? dissector_get_uint_handle(protocols, protocol) : NULL;
+
+    if (owner)
+        dissector_add_uint("ip.proto", protocol, kraft_create_gate(gate, owner, ", seen by KRaft"));
+    return owner;
 }
 
 /* Called in the handoff, after TCP has registered itself. */
 void
 kraft_register_tcp(dissector_t postdissector, kraft_reclaimer reclaimer)
 {
-    dissector_table_t protocols = find_dissector_table("ip.proto");
-
     reclaim_conversation = reclaimer;
     postdissector_handle = create_dissector_handle(postdissector, proto_kraft_gate);
-    tcp_handle = protocols ? dissector_get_uint_handle(protocols, TCP_PROTOCOL_NUMBER) : NULL;
-    if (tcp_handle)
-        dissector_add_uint("ip.proto", TCP_PROTOCOL_NUMBER, kraft_create_gate(dissect_tcp_gate, tcp_handle, ", seen by KRaft"));
+    tcp_handle = install_gate(TCP_PROTOCOL_NUMBER, dissect_tcp_gate);
+    icmp_handle = install_gate(ICMP_PROTOCOL_NUMBER, dissect_icmp_gate);
+    icmpv6_handle = install_gate(ICMPV6_PROTOCOL_NUMBER, dissect_icmp_gate);
 }

@@ -77,10 +77,10 @@ typedef struct {
 } kraft_split;
 
 /* What a TCP segment suggests, before Wireshark dissects it. */
-typedef enum {
-    KRAFT_NO_HINT,
-    KRAFT_MAY_OPEN, /* a SYN to a port that Kafka may use */
-    KRAFT_RESUMES,  /* the first captured request of a connection that began before the capture */
+typedef struct {
+    gboolean may_open;    /* a SYN to a port that Kafka may use */
+    gboolean resumes;     /* the first captured request of a connection that began before the capture */
+    guint16 implied_port; /* the conversation is to be read as if this port of its server were listed; or 0 */
 } kraft_tcp_hint;
 
 /* A frame and its endpoints. Sides are numbered as in kraft_pdu: 0 is A, 1 is B. */
@@ -107,7 +107,7 @@ typedef struct {
     uint64_t messages;
 } kraft_batch_counts;
 
-/* An IP packet with a TCP segment, as it was captured. */
+/* An IP packet with a TCP segment or an ICMP message, as it was captured. */
 typedef struct {
     guint32 frame;
     gint64 time_ns;
@@ -115,7 +115,7 @@ typedef struct {
     const guint8 *destination;
     guint32 address_length; /* of both addresses */
     guint16 id;             /* the identification of IPv4; 0 for IPv6 */
-    kraft_segment payload;  /* starting with the TCP header */
+    kraft_segment payload;  /* starting with the TCP or ICMP header */
 } kraft_ip_packet;
 
 /* A segment of a connection that is presumed to be Kafka. */
@@ -175,8 +175,9 @@ typedef struct {
 } kraft_view;
 
 /* Rust functions, called by C. They neither panic nor throw. */
-guint32 kraft_add_connection(const kraft_packet *packet);
+guint32 kraft_add_connection(kraft_packet *packet);
 kraft_tcp_hint kraft_on_tcp_segment(const kraft_ip_packet *packet);
+kraft_tcp_hint kraft_on_icmp_message(const kraft_ip_packet *packet);
 guint32 kraft_route_payload(guint32 connection);
 gboolean kraft_is_tls_port(guint16 port);
 gboolean kraft_begins_tls_record(const kraft_segment *segment);
@@ -203,6 +204,8 @@ void kraft_warn_of_early_marks(void);
 guint32 kraft_revisit_frame(guint32 frame);
 gboolean kraft_frame_has_pdus(guint32 frame);
 gboolean kraft_may_start_kafka(const guint8 *captured, guint32 length);
+gboolean kraft_is_request_fragment(const guint8 *captured, guint32 length);
+void kraft_on_joined_start(guint32 connection, guint32 length);
 gboolean kraft_starts_kafka(const kraft_packet *packet, const kraft_segment *segment);
 void kraft_set_client(guint32 connection, gboolean sender_is_b);
 kraft_classification kraft_classify_segment(const kraft_incoming_segment *incoming);

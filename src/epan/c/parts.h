@@ -126,13 +126,20 @@ kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
 
 /* connections.c: finds the connection of a packet, and passes each TCP header to Rust */
 guint32 kraft_connection_of(packet_info *pinfo);
-guint32 kraft_connection_of_payload(packet_info *pinfo);
+gboolean kraft_sender_is_b(packet_info *pinfo);
 void kraft_hand_over(packet_info *pinfo, const kraft_caller *caller, guint32 first_frame, dissector_handle_t handle);
 void kraft_fill_connection(kraft_pdu *pdu);
 void kraft_enable_postdissector(void);
 void kraft_clear_connection_cache(void);
-typedef void (*kraft_reclaimer)(packet_info *pinfo, guint16 source_port, guint16 destination_port);
+typedef void (*kraft_reclaimer)(packet_info *pinfo, guint16 source_port, guint16 destination_port, kraft_tcp_hint hint);
 void kraft_register_tcp(dissector_t postdissector, kraft_reclaimer reclaimer);
+
+/* fragments.c: joins the first segments of a request, until they can be recognized */
+tvbuff_t *kraft_join_fragment(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller);
+gboolean kraft_hold_fragment(tvbuff_t *bytes, packet_info *pinfo, const kraft_caller *caller);
+void kraft_keep_joined(tvbuff_t *joined, tvbuff_t *tvb, packet_info *pinfo);
+tvbuff_t *kraft_kept_joined(tvbuff_t *tvb, packet_info *pinfo);
+void kraft_clear_fragments(void);
 
 /* tls.c: finds out why TLS handshakes fail */
 void kraft_register_tls(void);
@@ -196,6 +203,6 @@ void kraft_register_statistics_tap(void);
 /* ports.c: finds Kafka connections */
 void kraft_register_dissectors(void);
 void kraft_find_builtin_ports(void);
-void kraft_reclaim_conversation(packet_info *pinfo, guint16 source_port, guint16 destination_port);
+void kraft_reclaim_conversation(packet_info *pinfo, guint16 source_port, guint16 destination_port, kraft_tcp_hint hint);
 
 #endif

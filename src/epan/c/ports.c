@@ -26,7 +26,7 @@ classify_segment(tvbuff_t *tvb, packet_info *pinfo, const struct tcpinfo *tcp, g
     const kraft_incoming_segment incoming = {
         .segment = kraft_segment_of(tvb, tcp),
         .connection = kraft_connection_of(pinfo),
-        .sender_is_b = kraft_source_is_b(pinfo),
+        .sender_is_b = kraft_sender_is_b(pinfo),
         .frame = kraft_frame_of(pinfo),
         .first_pass = !PINFO_FD_VISITED(pinfo),
         .port = (guint16)port,
@@ -157,12 +157,12 @@ may_start_kafka(tvbuff_t *tvb, packet_info *pinfo)
 typedef struct {
     guint32 first_kafka_frame; /* 0 if no request was recognized */
     gboolean has_other_owner;  /* the owner of its port has accepted a segment */
+    guint16 implied_port;      /* as in kraft_tcp_hint */
 } conversation_state;
 
 static conversation_state *
-conversation_state_of(packet_info *pinfo)
+state_of(conversation_t *conversation)
 {
-    conversation_t *conversation = find_or_create_conversation(pinfo);
     conversation_state *state = (conversation_state *)conversation_get_proto_data(conversation, proto_kraft_gate);
 
     if (!state) {
@@ -170,6 +170,12 @@ conversation_state_of(packet_info *pinfo)
         conversation_add_proto_data(conversation, proto_kraft_gate, state);
     }
     return state;
+}
+
+static conversation_state *
+conversation_state_of(packet_info *pinfo)
+{
+    return state_of(find_or_create_conversation(pinfo));
 }
 
 /* Whether a connection uses Kafka from this segment on. If so, it is claimed. */
@@ -181,7 +187,7 @@ claim_if_kafka_starts(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *cal
 
     if (!kraft_starts_kafka(&packet, &segment))
         return FALSE;
-    kraft_set_client(kraft_connection_of(pinfo), packet.sender_is_b);
+    kraft_set_client(kraft_connection_of(pinfo), kraft_sender_is_b(pinfo));
     conversation_state_of(pinfo)->first_kafka_frame = kraft_frame_of(pinfo);
     kraft_hand_over(pinfo, caller, pinfo->num, kraft_handle);
     if (caller->layer == KRAFT_FROM_TCP) {
@@ -204,13 +210,31 @@ is_claimed(packet_info *pinfo, const kraft_caller *caller)
     return first_frame != 0 && first_frame <= kraft_frame_of(pinfo);
 }
 
+/* Claims a connection if a request starts in a segment, or in the fragment before it. Only for the first pass. */
+static gboolean
+claim_by_content(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller)
+{
+    tvbuff_t *joined = kraft_join_fragment(tvb, pinfo, caller);
+    const gboolean is_held = joined && kraft_hold_fragment(joined, pinfo, caller);
+
+    if (joined && !is_held && may_start_kafka(joined, pinfo) && claim_if_kafka_starts(joined, pinfo, caller)) {
+        kraft_keep_joined(joined, tvb, pinfo);
+        return TRUE;
+    }
+    if (may_start_kafka(tvb, pinfo) && claim_if_kafka_starts(tvb, pinfo, caller))
+        return TRUE;
+    if (!is_held && (caller->layer == KRAFT_FROM_TCP || caller->layer == KRAFT_FROM_TLS))
+        kraft_hold_fragment(tvb, pinfo, caller);
+    return FALSE;
+}
+
 /* Whether a heuristic accepts a segment. */
 static gboolean
 is_recognized(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller)
 {
     if (is_claimed(pinfo, caller))
         return TRUE;
-    if (may_start_kafka(tvb, pinfo) && claim_if_kafka_starts(tvb, pinfo, caller))
+    if (!PINFO_FD_VISITED(pinfo) && claim_by_content(tvb, pinfo, caller))
         return TRUE;
     /*
      * An exported PDU names this heuristic instead of a port if the heuristic accepted it in the original capture.
@@ -240,8 +264,8 @@ heuristic_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 static dissector_handle_t kraft_tls_handle;
 
 /*
- * Some clients send the size prefix in a record of its own. So few bytes cannot be recognized by their content, so they
- * are only accepted on a Kafka port.
+ * Some clients send the size prefix in a record of its own. On a Kafka port, that is accepted at once, so that TLS
+ * reassembles a request of any size.
  */
 static gboolean
 is_lone_size_prefix(tvbuff_t *tvb, packet_info *pinfo)
@@ -308,35 +332,73 @@ dissect_reclaimed(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *dat
     return dissect_tcp(tvb, pinfo, tree, data);
 }
 
+/* Whether the user has given a port to a dissector, or taken it from one. */
+static gboolean
+is_chosen(guint16 port)
+{
+    return dissector_is_uint_changed(find_dissector_table("tcp.port"), port);
+}
+
+/* Whether a port leads to KRaft by default, for plaintext and TLS. */
+static gboolean
+is_default_port(guint16 port)
+{
+    return port == BROKER_PORT || port == CONTROLLER_PORT;
+}
+
 /* Whether a port has a dissector other than KRaft's, by default or by the user's choice. */
 static gboolean
 has_other_dissector(guint16 port)
 {
     dissector_handle_t handle = dissector_get_uint_handle(find_dissector_table("tcp.port"), port);
 
-    if (handle != dissector_get_default_uint_handle("tcp.port", port))
+    if (is_chosen(port))
         return handle != kraft_handle;
-    return handle && port != BROKER_PORT && port != CONTROLLER_PORT && !kraft_is_tls_port(port);
+    return handle && !is_default_port(port) && !kraft_is_tls_port(port);
 }
 
-/*
- * Takes a conversation back from another heuristic, before TCP dissects its first captured request. SMPP's heuristic
- * accepts many responses, and TCP would then try no other heuristic.
- */
-void
-kraft_reclaim_conversation(packet_info *pinfo, guint16 source_port, guint16 destination_port)
-{
-    conversation_t *conversation =
-        find_conversation(pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP, source_port, destination_port, 0);
-    const struct tcp_analysis *tcp;
+/* The dissector of the conversations that are read as if their port were listed. */
+static dissector_handle_t implied_port_handle;
 
-    if (!conversation || !heuristic_is_on() || has_other_dissector(source_port) || has_other_dissector(destination_port))
-        return;
-    conversation_set_dissector_from_frame_number(conversation, pinfo->num, reclaimed_handle);
-    tcp = (const struct tcp_analysis *)conversation_get_proto_data(conversation, proto_get_id_by_filter_name("tcp"));
+/* Makes TCP call a dissector from this frame on, and forget what another one has asked for. */
+static void
+take_conversation(conversation_t *conversation, const packet_info *pinfo, dissector_handle_t handle)
+{
+    const struct tcp_analysis *tcp = conversation_get_proto_data(conversation, proto_get_id_by_filter_name("tcp"));
+
+    conversation_set_dissector_from_frame_number(conversation, pinfo->num, handle);
     if (tcp) {
         cancel_reassembly(&tcp->flow1);
         cancel_reassembly(&tcp->flow2);
+    }
+}
+
+/*
+ * Takes a conversation before TCP dissects the segment that has given a hint. No heuristic would recognize one that has only
+ * responses. SMPP's accepts many of them, and TCP would then try no other heuristic.
+ */
+void
+kraft_reclaim_conversation(packet_info *pinfo, guint16 source_port, guint16 destination_port, kraft_tcp_hint hint)
+{
+    conversation_t *conversation =
+        find_conversation(pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP, source_port, destination_port, 0);
+
+    if (!heuristic_is_on())
+        return;
+    if (conversation && hint.resumes && !has_other_dissector(source_port) && !has_other_dissector(destination_port)) {
+        take_conversation(conversation, pinfo, reclaimed_handle);
+        return;
+    }
+
+    if (!hint.implied_port || is_chosen(source_port) || is_chosen(destination_port))
+        return;
+    if (is_default_port(source_port) || is_default_port(destination_port) || has_other_dissector(hint.implied_port))
+        return;
+    if (!conversation)
+        conversation = conversation_new(pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP, source_port, destination_port, 0);
+    if (!conversation_get_proto_data(conversation, proto_kraft)) {
+        state_of(conversation)->implied_port = hint.implied_port;
+        take_conversation(conversation, pinfo, implied_port_handle);
     }
 }
 
@@ -364,10 +426,10 @@ call_port_owner(dissector_handle_t owner, tvbuff_t *tvb, packet_info *pinfo, pro
 
 /* Dissects a segment of a connection that was found by its port, unless its content is something else. */
 static int
-dissect_by_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
+dissect_by_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data, guint32 port)
 {
     const kraft_caller caller = kraft_caller_of(pinfo, data);
-    const kraft_classification result = classify_segment(tvb, pinfo, caller.tcp, pinfo->match_uint);
+    const kraft_classification result = classify_segment(tvb, pinfo, caller.tcp, port);
 
     if (result.protocol == KRAFT_OTHER)
         return 0;
@@ -375,6 +437,13 @@ dissect_by_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
         return kraft_dissect_tls_records(tvb, pinfo, tree, &caller, pinfo->num);
     claim_if_plaintext_kafka(pinfo, &caller);
     return call_dissector_only(kraft_handle, tvb, pinfo, tree, data);
+}
+
+static int
+dissect_implied_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
+{
+    pinfo->can_desegment = pinfo->saved_can_desegment;
+    return dissect_by_port(tvb, pinfo, tree, data, conversation_state_of(pinfo)->implied_port);
 }
 
 static int
@@ -399,7 +468,7 @@ static int
 dissect_controller_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     pinfo->can_desegment = pinfo->saved_can_desegment;
-    return kraft_is_controller_port(pinfo->match_uint) ? dissect_by_port(tvb, pinfo, tree, data) : 0;
+    return kraft_is_controller_port(pinfo->match_uint) ? dissect_by_port(tvb, pinfo, tree, data, pinfo->match_uint) : 0;
 }
 
 /* Wireshark's built-in Kafka dissector, which has port 9092 without the plugin. */
@@ -414,7 +483,7 @@ dissect_broker_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *d
 {
     pinfo->can_desegment = pinfo->saved_can_desegment;
     if (kraft_is_enabled())
-        return dissect_by_port(tvb, pinfo, tree, data);
+        return dissect_by_port(tvb, pinfo, tree, data, pinfo->match_uint);
     return kafka_handle ? call_dissector_only(kafka_handle, tvb, pinfo, tree, data) : 0;
 }
 
@@ -495,6 +564,7 @@ kraft_register_dissectors(void)
     heur_dissector_add("tcp", heuristic_tcp, "KRaft over TCP", "kraft_tcp", proto_kraft, HEURISTIC_ENABLE);
     heur_dissector_add("tls", heuristic_tls, "KRaft over TLS", "kraft_tls", proto_kraft, HEURISTIC_ENABLE);
     reclaimed_handle = create_dissector_handle(dissect_reclaimed, proto_kraft);
+    implied_port_handle = register_dissector("kraft.gate.known_server", dissect_implied_port, proto_kraft_gate);
     dissector_add_uint("tcp.port", CONTROLLER_PORT,
         kraft_create_gate(dissect_controller_port, kraft_handle, " by port"));
     claim_broker_port();

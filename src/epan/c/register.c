@@ -36,6 +36,7 @@ on_file_open(void)
     kraft_find_builtin_ports();
     kraft_check_subdissectors();
     kraft_clear_connection_cache();
+    kraft_clear_fragments();
     kraft_reset_first_pass();
 }
 

@@ -499,9 +499,8 @@ kraft_queue_segment(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *calle
     return TRUE;
 }
 
-/* Dissects a segment, and returns its captured length. */
-int
-kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const kraft_caller *caller)
+static int
+dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const kraft_caller *caller)
 {
     kraft_pdu pdu = pdu_of_segment(pinfo, tree);
     kraft_segment segment = kraft_segment_of(tvb, caller->tcp);
@@ -536,6 +535,30 @@ kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const
     else
         dissect_pdus(&pdu, tvb, split);
     return segment.captured_length;
+}
+
+/* Dissects a segment, with the fragment before it if a heuristic has needed that. Returns its captured length. */
+int
+kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const kraft_caller *caller)
+{
+    tvbuff_t *joined = kraft_kept_joined(tvb, pinfo);
+    kraft_caller of_joined = *caller;
+    struct tcpinfo tcp;
+    int fragment_length;
+
+    if (!joined)
+        return dissect_segment(tvb, pinfo, tree, caller);
+
+    fragment_length = tvb_captured_length(joined) - tvb_captured_length(tvb);
+    if (caller->tcp) {
+        tcp = *caller->tcp;
+        tcp.seq -= fragment_length;
+        of_joined.tcp = &tcp;
+    }
+    dissect_segment(joined, pinfo, tree, &of_joined);
+    if (pinfo->desegment_len > 0)
+        pinfo->desegment_offset = MAX(pinfo->desegment_offset - fragment_length, 0);
+    return tvb_captured_length(tvb);
 }
 
 /* Registers the tap of the statistics tree and the service response times. */

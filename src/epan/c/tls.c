@@ -21,7 +21,8 @@ dissect_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
         kraft_packet packet = kraft_packet_of(pinfo);
         const kraft_segment segment = kraft_segment_of(tvb, NULL);
 
-        packet.connection = kraft_connection_of_payload(pinfo);
+        packet.connection = kraft_route_payload(kraft_connection_of(pinfo));
+        packet.sender_is_b = kraft_sender_is_b(pinfo);
         /* Once further records reveal nothing, TCP calls the TLS dissector directly, which saves time. */
         if (!kraft_on_tls_segment(&packet, &segment))
             kraft_hand_over(pinfo, &caller, pinfo->num + 1, tls_handle);
@@ -53,13 +54,15 @@ kraft_reads_tls_records(packet_info *pinfo)
     return records_handle && conversation_get_dissector(find_or_create_conversation(pinfo), pinfo->num) == records_handle;
 }
 
-/* Reads the further records of a connection on another port, once its plaintext is Kafka. They show a close_notify. */
+/* Reads the further records of a connection on another port, once its plaintext is Kafka. They show alerts. */
 void
 kraft_start_reading_tls_records(packet_info *pinfo)
 {
     conversation_t *conversation = find_or_create_conversation(pinfo);
+    dissector_handle_t current = conversation_get_dissector(conversation, pinfo->num);
 
-    if (tls_handle && !PINFO_FD_VISITED(pinfo) && conversation_get_dissector(conversation, pinfo->num) == tls_handle)
+    /* On a port of TLS, such as 443, the conversation has no dissector of its own. */
+    if (tls_handle && !PINFO_FD_VISITED(pinfo) && (current == tls_handle || !current))
         conversation_set_dissector_from_frame_number(conversation, pinfo->num + 1, records_handle);
 }
 

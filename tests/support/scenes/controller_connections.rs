@@ -117,6 +117,7 @@ impl OneClient {
                 lost_segment_size: [0; 2],
                 syns: 1,
                 translated_server: None,
+                sidecar: None,
                 follows_gap: false,
                 gaps: StreamGaps {
                     captured_sides: [true; 2],

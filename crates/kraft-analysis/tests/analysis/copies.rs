@@ -312,10 +312,11 @@ fn an_exchange_is_only_a_copy_if_the_capture_proves_it() {
         "the legs have no host in common"
     );
     assert_eq!(
-        nested(TwoLegs::with_requests(2, 2)),
+        nested(TwoLegs::with_requests(4, 2)),
         (4, 2),
-        "both go to the same server"
+        "two hosts use the same server"
     );
+    assert_eq!(nested(TwoLegs::with_requests(2, 2)), (2, 1), "the server has a sidecar");
 
     let legs = || TwoLegs::with_requests(2, 3);
     assert_eq!(

@@ -73,6 +73,19 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+fn zstd_is_read_even_with_several_frames_or_truncated() {
+    let plain = fs::read(in_repository(WITH_PROBLEM)).expect("the bundled capture should be readable");
+    let compress = |bytes: &[u8]| zstd::encode_all(bytes, 1).expect("writing to a Vec should not fail");
+    let parts = plain.chunks(1000).flat_map(compress).collect::<Vec<u8>>();
+    assert_eq!(report_of(&compress(&plain)), expected_report());
+    assert_eq!(report_of(&parts), expected_report());
+    assert_eq!(
+        reasons(&report_of(&parts[..parts.len() - 5])),
+        [NotReadReason::FileDamaged]
+    );
+}
+
+#[test]
 fn gzip_is_read_even_with_several_members_or_truncated() {
     let plain = fs::read(in_repository(WITH_PROBLEM)).expect("the bundled capture should be readable");
     let expected = expected_report();
@@ -143,7 +156,7 @@ fn a_file_that_is_not_a_capture_is_an_error_that_names_it() {
     assert!(error(report("src")).starts_with("src cannot be read: Is a directory"));
     assert!(error(report_from(&[][..])).ends_with("it is empty"));
     assert!(error(report_from(&gzip(b"Some text that is longer than a header")[..])).contains("not a capture"));
-    assert!(error(report_from(&[0x28, 0xb5, 0x2f, 0xfd, 0][..])).contains("zstdcat"));
+    assert!(error(report_from(&[0x28, 0xb5, 0x2f, 0xfd, 0][..])).contains("not a capture"));
     assert!(error(report_from(&[0x04, 0x22, 0x4d, 0x18, 0][..])).contains("lz4cat"));
     assert!(
         error(Reader::new().file(in_repository(HEALTHY)).file("Cargo.toml").report())

@@ -167,6 +167,7 @@ impl NetworkEvent {
             NetworkEvent::Tcp(TcpEvent::SynAfterAccept) => ("TCP: repeats the SYN after the SYN-ACK", Some(true)),
             NetworkEvent::Tcp(TcpEvent::Accepted) => ("TCP: accepts the connection", Some(false)),
             NetworkEvent::Tcp(TcpEvent::Refused) => ("TCP: refuses the connection", Some(false)),
+            NetworkEvent::Tcp(TcpEvent::Unreachable(_)) => ("ICMP: the SYN was not delivered", Some(false)),
             NetworkEvent::Tcp(TcpEvent::Closed) => ("TCP: closes the connection", None),
             NetworkEvent::Tcp(TcpEvent::DataRetransmitted) => ("TCP: retransmits unacknowledged data", Some(true)),
             NetworkEvent::Tls(TlsEvent::Established) => ("TLS: the handshake succeeds", Some(false)),

@@ -18,6 +18,7 @@ mod quorum;
 mod request;
 mod storage;
 mod twins;
+mod unknown_versions;
 mod victims;
 mod wait;
 mod words;
@@ -168,6 +169,7 @@ fn check_end(state: &State, out: &mut Finalizer) {
     latency::at_end(state, out);
     request::errors::drop_resolved_damage(out);
     out.retract_mixed();
+    unknown_versions::at_end(state, out);
     protocol::at_end(out);
     victims::at_end(state, out);
     planned::at_end(state, out);

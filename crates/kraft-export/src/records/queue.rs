@@ -189,6 +189,7 @@ impl QueuePosition {
             client_address: transfer.client_address,
             transactional_id: transfer.transactional_id.clone(),
             status: outcome.status,
+            layout_version: transfer.layout_version,
         };
         add_content(raw, partition, &mut record)?;
         decode_coordinator_record(&mut record);

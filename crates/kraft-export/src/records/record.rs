@@ -66,6 +66,8 @@ pub struct Record {
     pub transactional_id: Option<String>,
     /// The outcome of producing or fetching.
     pub status: RecordStatus,
+    /// The version whose layout the message was decoded with, if its own version is newer than this library.
+    pub layout_version: Option<i16>,
 }
 
 /// A header of a [`Record`] (KIP-82).
@@ -222,6 +224,9 @@ impl Record {
         object.serialize_entry("client_address", &self.client_address)?;
         if let Some(id) = &self.transactional_id {
             object.serialize_entry("transactional_id", id)?;
+        }
+        if let Some(layout) = self.layout_version {
+            object.serialize_entry("layout_version", &layout)?;
         }
         object.serialize_entry("status", &format_args!("{}", self.status))
     }

@@ -54,6 +54,7 @@ pub struct Transfer {
     /// The transactional id in a Produce request.
     pub(super) transactional_id: Option<String>,
     pub(super) broker: Option<i32>,
+    pub(super) layout_version: Option<i16>,
     /// Whether this is a Produce request that has not asked for `acks=0`.
     pub(super) expects_response: bool,
     /// Whether an earlier pass has seen the response to a Produce request.
@@ -152,6 +153,7 @@ impl RecordMessage<'_> {
             client_id: client_id.filter(|id| id.is_known()).map(|id| state.names.bytes(id)),
             client_address: state.names.socket_address(connection.endpoints[client_side as usize]),
             transactional_id: self.transactional_id(),
+            layout_version: self.dissection.older_layout(),
             broker: advertised.and_then(|advertised| advertised.broker),
             expects_response: self.direction == RecordDirection::Produce && expects_response(self.body),
             has_response: self.dissection.counterpart.is_some(),

@@ -90,6 +90,13 @@ pub enum Fault {
         /// The newest version in the schema.
         last: i16,
     },
+    /// An unknown API version, whose message exactly fits the newest version in the schema.
+    OlderLayout {
+        /// The version of the message.
+        version: i16,
+        /// The version that it was decoded with.
+        layout: i16,
+    },
     /// Bytes that cannot be assigned to a message, because framing was lost.
     Unframed,
     /// Bytes that do not start a message, while reassembly is off.
@@ -309,7 +316,7 @@ use ExpertGroup::{Malformed, Protocol, Undecoded};
 use Severity::{Chat, Error, Note, Warn};
 
 /// The expert items of all faults. [`Fault::expert_info`] selects one.
-pub static FAULT_EXPERT_INFOS: [ExpertInfo; 30] = [
+pub static FAULT_EXPERT_INFOS: [ExpertInfo; 31] = [
     ExpertInfo::new("truncated", Error, Malformed, "Value runs past the end of the message"),
     ExpertInfo::new(
         "count_too_large",
@@ -410,6 +417,12 @@ pub static FAULT_EXPERT_INFOS: [ExpertInfo; 30] = [
         Undecoded,
         "Record of an internal topic is not decoded",
     ),
+    ExpertInfo::new(
+        "older_layout",
+        Note,
+        Undecoded,
+        "Newer API version is decoded with an older layout",
+    ),
 ];
 
 impl Fault {
@@ -446,6 +459,7 @@ impl Fault {
             Fault::InvalidBatch(_) => 27,
             Fault::UnusedBytes { .. } => 28,
             Fault::CoordinatorRecord(_) => 29,
+            Fault::OlderLayout { .. } => 30,
         }
     }
 
@@ -471,12 +485,23 @@ impl Fault {
     }
 }
 
+const UNFRAMED_TEXT: &str = "belongs to no known message: framing was lost, or the capture starts mid- \
+    stream. Decoding resumes at the next message that is recognized";
+const NOT_REASSEMBLED_TEXT: &str = "likely continues a message from an earlier segment. Reassembly is off: turn on \
+    the preferences kraft.desegment and tcp.desegment_tcp_streams";
+const NOT_IN_FIRST_PASS_TEXT: &str = "cannot be decoded: the first pass did not see these bytes as a message in this \
+    frame. A read filter may have dropped a frame that they need: use a display \
+    filter instead";
+
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Fault::Truncated { needs, left } => write_truncated(needs, left, f),
             Fault::CountTooLarge { count, left } => {
-                write!(f, "declares {count} elements, but only {left} bytes are left in the message")
+                write!(
+                    f,
+                    "declares {count} elements, but only {left} bytes are left in the message"
+                )
             }
             Fault::VarintTooLong => f.write_str("has a varint that continues after its fifth byte"),
             Fault::VarlongTooLong => f.write_str("has a varlong that continues after its tenth byte"),
@@ -492,37 +517,50 @@ impl fmt::Display for Fault {
             Fault::TagOrder { tag, before } => write!(f, "tag {tag} follows tag {before}"),
             Fault::TrailingBytes { count } => write!(f, "{count} bytes follow the end of the message"),
             Fault::TagSize { declared, actual } => {
-                write!(f, "has the size {actual}, but its tagged field declares {declared}; Kafka ignores that size")
+                write!(
+                    f,
+                    "has the size {actual}, but its tagged field declares {declared}; Kafka ignores that size"
+                )
             }
-            Fault::TagNotInVersion { tag, first } => write!(f, "{tag} is not valid in this version; it was added in v{first}"),
+            Fault::TagNotInVersion { tag, first } => {
+                write!(f, "{tag} is not valid in this version; it was added in v{first}")
+            }
             Fault::InvalidBatch(defect) => defect.fmt(f),
             Fault::WrongCrcAlgorithm => f.write_str("the checksum is a CRC-32, but Kafka requires a CRC-32C"),
-            Fault::UnusedBytes { count, is_in_record: true } => write!(f, "{count} bytes are left after the fields of a record"),
-            Fault::UnusedBytes { count, .. } => write!(f, "{count} bytes are left after as many records as the batch counts"),
+            Fault::UnusedBytes {
+                count,
+                is_in_record: true,
+            } => write!(f, "{count} bytes are left after the fields of a record"),
+            Fault::UnusedBytes { count, .. } => {
+                write!(f, "{count} bytes are left after as many records as the batch counts")
+            }
             Fault::UnknownVersion { version, first, last } => {
                 write!(f, "v{version} is unknown; this plugin decodes v{first} to v{last}")
             }
-            Fault::Unframed => f.write_str(
-                "belongs to no known message: framing was lost, or the capture starts mid-stream. Decoding resumes at the next \
-                 message that is recognized",
-            ),
-            Fault::NotReassembled => f.write_str(
-                "likely continues a message from an earlier segment. Reassembly is off: turn on the preferences kraft.desegment and \
-                 tcp.desegment_tcp_streams",
-            ),
-            Fault::NotInFirstPass => f.write_str(
-                "cannot be decoded: the first pass did not see these bytes as a message in this frame. A read filter may have \
-                 dropped a frame that they need: use a display filter instead",
-            ),
+            Fault::OlderLayout { version, layout } => {
+                write!(
+                    f,
+                    "v{version} is unknown; decoded with the layout of v{layout}, whose fields may have changed"
+                )
+            }
+            Fault::Unframed => f.write_str(UNFRAMED_TEXT),
+            Fault::NotReassembled => f.write_str(NOT_REASSEMBLED_TEXT),
+            Fault::NotInFirstPass => f.write_str(NOT_IN_FIRST_PASS_TEXT),
             Fault::CutBatch => f.write_str("truncated by the broker, which is normal at the end of a response"),
-            Fault::WrongCrc { computed } => write!(f, "the correct checksum is {computed:#010x}: the batch is damaged, \
-                                                       or was not written by Kafka"),
+            Fault::WrongCrc { computed } => write!(
+                f,
+                "the correct checksum is {computed:#010x}: the batch is damaged, \
+                                                       or was not written by Kafka"
+            ),
             Fault::BatchLength { length } => write!(f, "a length of {length} bytes is not possible"),
             Fault::UnknownMagic { magic } => write!(f, "format {magic} is unknown; Kafka uses 0 to 2"),
             Fault::Compression { codec } => write_compression_fault(codec, f),
             Fault::CompressionBound { bytes } => write!(f, "only the first {bytes} decompressed bytes are shown"),
             Fault::UnknownRecord { kind, version } => {
-                write!(f, "type {kind} in version {version} is unknown: the record is not decoded")
+                write!(
+                    f,
+                    "type {kind} in version {version} is unknown: the record is not decoded"
+                )
             }
             Fault::NoMetadataRecord => {
                 f.write_str("does not begin with 1 like a metadata record: the record is not decoded")

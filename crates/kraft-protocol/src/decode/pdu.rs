@@ -3,12 +3,14 @@
 use super::context::DecodeContext;
 use super::message::{decode, decode_with_context};
 use crate::bytes::{ByteReader, Fault, FieldValue, StopReason, StructView, Tape, is_sound};
-use crate::schema::messages::FRAME;
+use crate::schema::messages::{FETCH_RESPONSE, FETCH_SNAPSHOT_RESPONSE, FRAME};
 use crate::schema::{self, Api, MessageSpec, error_codes, header};
 use crate::util::Direction;
 use crate::views::AnyMessage;
 
 const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
+/// The byte offset of the API version in a request.
+const API_VERSION_AT: u32 = 6;
 
 /// The type of a decoded body, and the version that it was decoded with.
 #[derive(Clone, Copy, Debug)]
@@ -17,6 +19,8 @@ pub struct DecodedBody {
     pub message: &'static MessageSpec,
     /// The API version. A response that rejects the requested version may have the oldest one instead.
     pub version: i16,
+    /// Whether the version of the message is unknown, and `version` is the newest known one.
+    pub has_older_layout: bool,
 }
 
 /// Decodes the size prefix. Returns whether it is valid; if it is not, nothing after it can be decoded.
@@ -65,7 +69,7 @@ pub fn decode_header_and_body(
     decode_body(schema::api(key)?, direction, version, context, reader, tape)
 }
 
-/// Decodes the body. Returns `None` if its version is unknown.
+/// Decodes the body. Returns `None` if its version is unknown, and no older layout fits.
 fn decode_body(
     api: &'static Api,
     direction: Direction,
@@ -74,9 +78,6 @@ fn decode_body(
     reader: &mut ByteReader,
     tape: &mut Tape,
 ) -> Option<DecodedBody> {
-    /// The byte offset of the API version in a request.
-    const API_VERSION_AT: u32 = 6;
-
     tape.begin_body();
     let message = api.message(direction);
     let versions = &message.versions;
@@ -88,10 +89,17 @@ fn decode_body(
             return Some(DecodedBody {
                 message,
                 version: versions.first,
+                has_older_layout: false,
             });
         }
     }
     if !is_known_version {
+        if may_have_newest_layout(api, version) && fits_exactly(message, *reader, tape) {
+            return Some(decode_with_newest_layout(
+                message, direction, version, context, reader, tape,
+            ));
+        }
+
         if direction == Direction::Request {
             let fault = Fault::UnknownVersion {
                 version,
@@ -108,7 +116,60 @@ fn decode_body(
     if result.is_ok() && count > 0 {
         tape.add_fault(header::UNDECODED, reader.pos(), count, Fault::TrailingBytes { count });
     }
-    Some(DecodedBody { message, version })
+    Some(DecodedBody {
+        message,
+        version,
+        has_older_layout: false,
+    })
+}
+
+/// Whether an unknown version may be tried with the newest known layout. About half of all new flexible versions add only
+/// tagged fields or error codes. If a layout fits by chance, a secret could be shown as another field.
+fn may_have_newest_layout(api: &Api, version: i16) -> bool {
+    let newest = api.versions().last;
+    // The secrets in these responses are in metadata records, which have versions of their own.
+    let has_log = [FETCH_RESPONSE.id, FETCH_SNAPSHOT_RESPONSE.id].contains(&api.response.id);
+    let has_secrets = api.request.secret || (api.response.secret && !has_log);
+    newest < version
+        && version <= newest + Api::FUTURE_VERSIONS
+        && api.request.flexible.contains(newest)
+        && !has_secrets
+}
+
+/// Whether the newest layout ends at the end of the message, without any fault. Records are not decoded, so that the
+/// result does not depend on which of them are wanted. The tape is rewound.
+#[cold]
+fn fits_exactly(message: &'static MessageSpec, mut reader: ByteReader, tape: &mut Tape) -> bool {
+    let first_event = tape.len();
+    let result = decode(message, message.versions.last, &mut reader, tape);
+    let fits = result.is_ok() && reader.remaining() == 0 && tape.faults().next().is_none();
+    tape.rewind(first_event);
+    fits
+}
+
+/// Decodes a body that [fits exactly](fits_exactly), and adds the note that says so.
+#[cold]
+fn decode_with_newest_layout(
+    message: &'static MessageSpec,
+    direction: Direction,
+    version: i16,
+    context: &mut DecodeContext,
+    reader: &mut ByteReader,
+    tape: &mut Tape,
+) -> DecodedBody {
+    let layout = message.versions.last;
+    let (at, len) = match direction {
+        Direction::Request => (API_VERSION_AT, 2),
+        Direction::Response => (reader.pos(), reader.remaining()),
+    };
+    // Cannot fail, because faults in records do not stop their message.
+    let _ = decode_with_context(context, message, layout, reader, tape);
+    tape.add_fault(header::API_VERSION, at, len, Fault::OlderLayout { version, layout });
+    DecodedBody {
+        message,
+        version: layout,
+        has_older_layout: true,
+    }
 }
 
 /// Tries to decode a response in its oldest version. A server uses that version, with the error UNSUPPORTED_VERSION, if it

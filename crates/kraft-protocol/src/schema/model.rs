@@ -414,6 +414,9 @@ impl ApiQuirks {
 }
 
 impl Api {
+    /// How many versions after the newest known one are expected from future releases.
+    pub const FUTURE_VERSIONS: i16 = 3;
+
     /// The message for one direction.
     #[inline]
     pub const fn message(&self, direction: Direction) -> &'static MessageSpec {

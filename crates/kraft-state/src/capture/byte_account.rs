@@ -8,7 +8,6 @@ use std::net::SocketAddr;
 
 use kraft_net::ports::is_well_known_port;
 use kraft_net::{DecryptionFailure, DecryptionOutcome, Framer, SentPayload, Side, TcpStream, TlsSession};
-use kraft_protocol::util::Endpoint;
 
 use crate::State;
 use crate::capture::coverage::{ByteAccount, ReadProgress, UnreadExample, UnreadReason};
@@ -78,7 +77,7 @@ impl State {
             let is_out_of_order = stream.tcp.sent.iter().any(|sent| sent.is_out_of_order);
             let reason = match connection {
                 None if self.capture.ports.builtin.contains(&example.server.port) => UnreadReason::BuiltinDissector,
-                None if stream.tcp.is_tls => UnreadReason::Encrypted,
+                None if self.is_surveyed_tls(stream) => UnreadReason::Encrypted,
                 Some(_) if is_out_of_order => UnreadReason::OutOfOrder,
                 _ => UnreadReason::Unrecognized,
             };
@@ -109,23 +108,18 @@ impl State {
         let mut candidates = [Side::B, Side::A]
             .into_iter()
             .filter(|side| initiator != Some(side.other()));
-        candidates.find(|client| self.is_known_server(stream.addresses[client.other() as usize]))
+        candidates.find(|client| self.expects_kafka_at(stream.addresses[client.other() as usize]))
     }
 
-    /// Whether a server has responded to a Kafka request, is advertised by a broker, or is Kafka's according to the user.
-    fn is_known_server(&self, address: SocketAddr) -> bool {
-        let port = address.port();
-        if self.capture.ports.builtin.contains(&port) {
-            return true;
-        }
-        let Some(host) = self.names.known_host(address.ip()) else {
-            return false;
-        };
-        let server = Endpoint { host, port };
-        let is_advertised = self.advertiser_of(server).is_some_and(|broker| broker.is_certain);
-        // TLS at an advertised address is reported from the survey.
-        self.endpoints.servers.get(server).is_kafka
-            || (is_advertised && self.endpoints.survey.tls.get(&address).is_none())
+    /// Whether all traffic of a server should have been dissected.
+    fn expects_kafka_at(&self, address: SocketAddr) -> bool {
+        self.capture.ports.builtin.contains(&address.port()) || self.is_known_server(address)
+    }
+
+    /// Whether a stream that was not dissected has TLS. Without its start, only the survey of its server shows that.
+    fn is_surveyed_tls(&self, stream: &TcpStream) -> bool {
+        let has_tls = |address| self.endpoints.survey.tls.get(address).is_some();
+        stream.tcp.is_tls || stream.addresses.iter().any(has_tls)
     }
 
     /// The result of decrypting a connection, if the offline reader has tried that.
@@ -174,7 +168,11 @@ impl State {
         let gaps = connection.transport.gaps;
         let has_messages = connection.usage.first_request_at.is_some() || connection.transport.has_server_data;
         if has_messages {
-            count_connection(connection, account);
+            let stream = connection
+                .transport
+                .stream
+                .and_then(|index| self.connections.streams.get(index));
+            count_connection(connection, stream, account);
         }
 
         let client = connection.likely_client();
@@ -244,7 +242,7 @@ fn add_unrecognized_tls(outcome: DecryptionOutcome, bytes: u64, example: UnreadE
 }
 
 /// Counts a connection that carries messages.
-fn count_connection(connection: &Connection, account: &mut ByteAccount) {
+fn count_connection(connection: &Connection, stream: Option<&TcpStream>, account: &mut ByteAccount) {
     let gaps = connection.transport.gaps;
     account.connections += 1;
     account.without_tcp += u64::from(gaps.lacks_tcp);
@@ -253,6 +251,14 @@ fn count_connection(connection: &Connection, account: &mut ByteAccount) {
         account.one_way_hosts.extend(hosts);
     } else if !gaps.is_one_sided() {
         account.two_way_hosts.extend(hosts);
+    }
+
+    let Some(stream) = stream else { return };
+    if stream.tcp.has_handshake() || stream.tcp.has_empty_ack {
+        account.with_control_segments += 1;
+    } else if stream.has_real_headers() && !gaps.is_one_sided() {
+        // A busy connection needs no empty ACKs. But a pause does, and ApiVersions follows a handshake.
+        account.filtered += u64::from(stream.tcp.has_overdue_ack || connection.session.has_sent_api_versions);
     }
 }
 

@@ -71,8 +71,10 @@ pub enum UnreadReason {
     OutOfOrder,
     /// Messages were never completed.
     Incomplete,
-    /// Requests have an unknown API key or version.
+    /// Messages have an unknown API key or version, and were not decoded.
     UnknownApi,
+    /// Messages have an unknown version, and were decoded with an older layout, but not diagnosed.
+    OlderLayout,
     /// Messages are malformed or invalid, perhaps only because earlier bytes are missing.
     Doubtful,
     /// Messages were evicted before their reassembly was complete.
@@ -123,6 +125,10 @@ pub struct ByteAccount {
     pub connections: u64,
     /// The number of those without TCP headers.
     pub without_tcp: u64,
+    /// The number of those with a TCP handshake or an empty ACK.
+    pub with_control_segments: u64,
+    /// The number of those that must have had such segments during the capture, which has none.
+    pub filtered: u64,
     /// The number of TLS connections with data, decrypted or not.
     pub tls_connections: u64,
     /// The hosts of the connections with messages that were captured in both directions.

@@ -6,13 +6,14 @@ use foldhash::HashSet;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::{CREATE_TOPICS_RESPONSE, FIND_COORDINATOR_REQUEST, OFFSET_FETCH_REQUEST};
 use kraft_protocol::util::{Endpoint, Name, NameKind, TimeDelta};
-use kraft_protocol::views::{FindCoordinatorResponse, MetadataResponse, TopicNamingResponse, View};
+use kraft_protocol::views::{FindCoordinatorResponse, MetadataResponse};
 
 use super::{BootstrapAttempts, RejectedForward, TransactionalProducer};
 use crate::State;
 use crate::facts::{BrokerAddress, BrokerList, Facts, IsrUpdate, RequestInfo, metadata};
 use crate::partition::replicas::{IsrReport, IsrSource};
 use crate::partition::topic::{PERSISTENT_ERRORS, TopicSize, UNKNOWN_TOPIC};
+use crate::topic_names::record_topic_names;
 
 /// Applies a request that looks up a topic, a group or a transactional id. Returns the data to keep for its response.
 pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo {
@@ -36,15 +37,7 @@ pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo
 /// Records the names of the topic ids in a response, and that newly created topics are no longer missing.
 /// Does nothing for a message without topic ids.
 pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
-    let Some(response) = facts.message.cast::<TopicNamingResponse>() else {
-        return;
-    };
-    for topic in response.topics() {
-        if let (Some(name), Some(id)) = (topic.name(), topic.topic_id()) {
-            let topic = state.names.intern(NameKind::Topic, name);
-            state.names.record_topic_name(id, topic, facts.id);
-        }
-    }
+    record_topic_names(facts.message, facts.id, &mut state.names);
 
     if facts.kind.id == CREATE_TOPICS_RESPONSE.id && !state.partitions.failing_topics.is_empty() {
         for created in facts

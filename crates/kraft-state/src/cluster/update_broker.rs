@@ -3,7 +3,7 @@
 use kraft_net::PduIndex;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, PduRef};
-use kraft_protocol::views::{AnyMessage, BrokerRegistrationResponse, View};
+use kraft_protocol::views::{AnyMessage, BrokerRegistrationRequest, BrokerRegistrationResponse, View};
 
 use super::broker::{
     AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, ProcessId, RegistrationAttempt,
@@ -39,6 +39,7 @@ pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Regis
         None => AnyMessage::from(facts.message).broker_id(),
     };
     let Some(broker_id) = broker_id else { return };
+    record_listeners(facts, broker_id, state);
 
     let cluster = state
         .cluster_of(facts.connection)
@@ -56,6 +57,20 @@ pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Regis
             .changes
             .record(facts.id, Change::RegistrationRequested(process));
         set_requester(facts, node, process, state);
+    }
+}
+
+fn record_listeners(facts: &Facts, broker: i32, state: &mut State) {
+    let Some(request) = facts.message.cast::<BrokerRegistrationRequest>() else {
+        return;
+    };
+    for listener in request.listeners() {
+        if let (Some(host), Some(port)) = (listener.host(), listener.port()) {
+            state
+                .endpoints
+                .registered
+                .record(broker, host, port, facts.pdu_ref(), &state.names);
+        }
     }
 }
 

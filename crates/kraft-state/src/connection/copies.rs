@@ -4,8 +4,8 @@
 use std::collections::VecDeque;
 
 use foldhash::{HashMap, HashSet};
-use kraft_net::{ProxyHost, RelayedRequests, WatchedRequest};
-use kraft_protocol::util::{Cache, ConnectionId, Endpoint, PduId};
+use kraft_net::{ProxyHost, RelayedRequests, Side, WatchedRequest};
+use kraft_protocol::util::{Cache, ConnectionId, Endpoint, Name, PduId};
 
 use crate::State;
 use crate::connection::Connection;
@@ -40,6 +40,8 @@ pub struct CopyRelation {
     /// The separate connection on which retransmitted or duplicate bytes of this connection are decoded. `None` until
     /// Wireshark passes such bytes to the dissector.
     pub(crate) repeats: Option<ConnectionId>,
+    /// The local proxy to which the connection is redirected. Its endpoints have the original server.
+    pub sidecar: Option<Endpoint>,
     /// The role of the connection as a leg of a TCP proxy.
     pub proxy: ProxyLeg,
 }
@@ -84,6 +86,8 @@ pub struct Copies {
     pub(crate) relayed: RelayedRequests,
     /// The hosts that are proven to forward requests, each with the address from which it has last done so.
     pub proxies: Cache<ProxyHost, ProxyHost, MAX_PROXIES>,
+    /// The hosts whose sidecars get requests in plaintext, each with the server of those requests.
+    pub(crate) plaintext_sidecars: Cache<(Name, Endpoint), (), MAX_PROXIES>,
     /// The PDUs that are copies, or were ever suspected.
     statuses: HashMap<PduId, CopyStatus>,
     /// The PDUs that are suspected now.
@@ -218,7 +222,8 @@ impl State {
     /// suspected of forwarding are then copies.
     pub(crate) fn confirm_proxy(&mut self, host: ProxyHost, sender: ProxyHost) {
         self.connections.copies.proxies.insert(host, sender);
-        let is_forwarded = |suspect: &SuspectedPdu| ProxyHost::of(suspect.client.host, &self.names) == sender;
+        let is_forwarded =
+            |suspect: &SuspectedPdu| ProxyHost::of_client(suspect.client.host, suspect.server, &self.names) == sender;
         for suspect in self.connections.copies.decide(CopyStatus::Copy, is_forwarded) {
             self.mark_outbound(suspect.connection);
             self.retract_client_connection(&suspect);
@@ -242,6 +247,16 @@ impl State {
             connection.copy.proxy.is_proven = true;
             connection.copy.proxy.is_outbound = true;
             connection.parties.recorded_client = None;
+        }
+    }
+
+    /// Makes an established TLS connection a copy, if a sidecar uses it to pass on what it gets in plaintext (mutual TLS of a
+    /// service mesh).
+    pub fn classify_tls_tunnel(&mut self, id: ConnectionId, client: Side) {
+        let Connection { endpoints, copy, .. } = self.connection(id);
+        let path = (endpoints[client as usize].host, endpoints[client.other() as usize]);
+        if copy.sidecar.is_none() && self.connections.copies.plaintext_sidecars.get(&path).is_some() {
+            self.mark_outbound(id);
         }
     }
 

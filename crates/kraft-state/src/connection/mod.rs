@@ -338,7 +338,8 @@ impl Connection {
             return false;
         };
         let is_in_order = self.is_closed_by_client() || closing.has_received_all;
-        is_in_order && self.transport.retransmitted_at.is_none() && self.is_complete()
+        // A sidecar acknowledges a request even if it cannot pass it on.
+        is_in_order && self.copy.sidecar.is_none() && self.transport.retransmitted_at.is_none() && self.is_complete()
     }
 
     /// Whether the client has closed the connection, and has done so first.

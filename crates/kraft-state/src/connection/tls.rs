@@ -69,9 +69,10 @@ impl State {
 
         if let (0, Some(client)) = (before, connection.client) {
             let host = connection.endpoints[client as usize].host;
-            let port = connection.endpoints[client.other() as usize].port;
+            let server = connection.endpoints[client.other() as usize];
+            self.endpoints.servers.all.entry(server).has_decrypted_request = true;
             self.capture.gaps.decrypted_hosts.insert(host, ());
-            self.capture.ports.add_decrypted(port);
+            self.capture.ports.add_decrypted(server.port);
         }
     }
 }

@@ -15,13 +15,13 @@ use kraft_net::TlsSession;
 use kraft_net::ports::{is_common_broker_port, resembles_default_port};
 use kraft_protocol::util::{Endpoint, Name, NameKind, is_loopback};
 
-use crate::State;
 use crate::endpoint::advertised::{AdvertisedBroker, AdvertisedListeners};
 use crate::endpoint::clusters::ClusterViews;
 use crate::endpoint::hosts::RelatedHosts;
 use crate::endpoint::lookups::Lookups;
 use crate::endpoint::server::Servers;
-use crate::endpoint::survey::Survey;
+use crate::endpoint::survey::{ClientAndServer, Survey};
+use crate::{Connection, State};
 
 /// The facts about addresses, across all connections to them.
 #[derive(Debug, Default)]
@@ -30,6 +30,8 @@ pub struct EndpointState {
     pub servers: Servers,
     /// The addresses that brokers advertise to clients.
     pub advertised: AdvertisedListeners,
+    /// The listeners in BrokerRegistration requests, including those that no captured client has asked for.
+    pub(crate) registered: AdvertisedListeners,
     /// The clusters to which the servers belong.
     pub(crate) clusters: ClusterViews,
     /// The host names of addresses.
@@ -46,7 +48,7 @@ pub struct EndpointState {
 impl EndpointState {
     /// The number of entries that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
-        self.servers.evicted() + self.advertised.evicted() + self.clusters.evicted()
+        self.servers.evicted() + self.advertised.evicted() + self.registered.evicted() + self.clusters.evicted()
     }
 }
 
@@ -64,6 +66,46 @@ impl State {
         }
     }
 
+    /// A server of the survey by this name, or else by its address.
+    pub fn server_by_name(&self, address: SocketAddr, name: Option<&str>) -> Endpoint {
+        let mut server = self.names.endpoint(address);
+        if let Some(name) = name {
+            server.host = self.names.intern(NameKind::Host, name.as_bytes());
+        }
+        server
+    }
+
+    /// The client's host and the server of a connection, as the survey has them. Returns `None` without the TCP handshake.
+    pub fn surveyed_ends(&self, connection: &Connection) -> Option<ClientAndServer> {
+        let stream = self.connections.streams.get(connection.transport.stream?)?;
+        let client = stream.tcp.client?;
+        Some((
+            stream.addresses[client as usize].ip(),
+            stream.addresses[client.other() as usize],
+        ))
+    }
+
+    /// Whether the capture shows that an address is Kafka's: it has responded to a request, one was decrypted on its way there, or
+    /// a broker has advertised or registered it.
+    pub fn is_known_server(&self, address: SocketAddr) -> bool {
+        let Some(host) = self.names.known_host(address.ip()) else {
+            return false;
+        };
+        let server = Endpoint {
+            host,
+            port: address.port(),
+        };
+        let known = self.endpoints.servers.get(server);
+        let is_in = |listeners| {
+            self.find_listener(server, listeners)
+                .is_some_and(|found| found.is_certain)
+        };
+        known.is_kafka
+            || known.has_decrypted_request
+            || is_in(&self.endpoints.advertised)
+            || is_in(&self.endpoints.registered)
+    }
+
     /// Whether anything suggests Kafka at the server of a stream on which nothing was read. Other servers are not even
     /// stored.
     pub fn may_be_kafka_server(&self, server: SocketAddr) -> bool {
@@ -79,13 +121,16 @@ impl State {
                 .servers
                 .kind(host, port, self.capture.ports.is_controller_port(port))
                 .is_some()
-            || host.is_some_and(|host| self.endpoints.servers.get(Endpoint { host, port }).is_kafka)
+            || self.is_known_server(server)
     }
 
     /// The broker that advertises `server`: by its address, by its host name from DNS or TLS, or else by its port
     /// alone. Returns `None` if no broker can.
     pub fn advertiser_of(&self, server: Endpoint) -> Option<AdvertisedBroker> {
-        let advertised = &self.endpoints.advertised;
+        self.find_listener(server, &self.endpoints.advertised)
+    }
+
+    fn find_listener(&self, server: Endpoint, advertised: &AdvertisedListeners) -> Option<AdvertisedBroker> {
         let by_name = || {
             let (Endpoint { host, .. }, _) = advertised.find_name(&self.names.bytes(self.host_name_of(server)?))?;
             advertised

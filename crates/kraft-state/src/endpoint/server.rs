@@ -33,6 +33,8 @@ pub struct Server {
     failing_since: Option<Timestamp>,
     /// Whether the server has responded to a Kafka request.
     pub is_kafka: bool,
+    /// Whether a client has sent it a request inside TLS. In TLS 1.3, that may precede the rejection of its certificate.
+    pub(crate) has_decrypted_request: bool,
     /// Whether the server has sent a controller response, or has listed the APIs of a controller.
     pub is_controller: bool,
     /// Whether the server has responded to a request that only brokers support.

@@ -8,8 +8,8 @@ use std::net::{IpAddr, SocketAddr};
 
 use foldhash::quality::FixedState;
 use kraft_net::ports::{ASSUMED_PORTS, FIRST_EPHEMERAL_PORT, Ports, is_well_known_port, resembles_default_port};
-use kraft_net::tls::{TlsEvent, TlsFailure, starts_with_application_data, starts_with_client_hello};
-use kraft_net::{Side, TcpEvent, TcpHeader, TcpStream, TlsProbe, TrackedSegment, proxy};
+use kraft_net::tls::{TlsEvent, TlsFailure, TlsReader, starts_with_application_data, starts_with_client_hello};
+use kraft_net::{IcmpError, Side, TcpEvent, TcpHeader, TcpStream, TlsProbe, TrackedSegment, proxy};
 use kraft_protocol::util::{Cache, FrameRef};
 
 use crate::occurrences::Occurrences;
@@ -81,13 +81,22 @@ impl FailedHandshakes {
     }
 }
 
+/// Consecutive attempts to connect that have got the same error.
+#[derive(Clone, Copy, Debug)]
+pub struct RefusedAttempts {
+    /// The errors.
+    pub attempts: Occurrences,
+    /// `None` for an RST.
+    pub icmp_error: Option<IcmpError>,
+}
+
 /// The results of the survey.
 #[derive(Debug, Default)]
 pub struct Survey {
     /// The SYNs since the last response of the server.
     pub ignored: Cache<ClientAndServer, Occurrences, MAX_SERVERS>,
-    /// The refused connections since the last accepted one.
-    pub refused: Cache<ClientAndServer, Occurrences, MAX_SERVERS>,
+    /// The connections that have got an error since the last accepted one.
+    pub refused: Cache<ClientAndServer, RefusedAttempts, MAX_SERVERS>,
     /// The failed TLS handshakes, by [`handshake_key`].
     pub handshakes: Cache<(ClientAndServer, u64), FailedHandshakes, MAX_PROBES>,
     /// The servers of TLS connections.
@@ -109,13 +118,28 @@ impl Survey {
         self.foreign.get(&server).is_some() && self.tls.get(&server).is_none_or(|tls| tls.handshakes == 0)
     }
 
-    /// Removes the TLS survey data of a stream and its server once the stream is dissected. From then on, the checks
-    /// have better information.
-    pub fn on_dissected(&mut self, index: u32, stream: &TcpStream) {
-        self.probes.remove(&index);
+    /// Removes the TLS data of a stream and its server once the stream is dissected. Returns the reader of a handshake that
+    /// is under way, so that the connection goes on with it.
+    pub fn on_dissected(&mut self, index: u32, stream: &TcpStream) -> Option<TlsReader> {
         for address in &stream.addresses {
             self.tls.remove(address);
         }
+        let reader = self.probes.remove(&index)?.reader;
+        // A connection that is dissected from its ClientHello on gets that record from its host.
+        let has_server_hello = reader.session()?.hello_latency.is_some();
+        has_server_hello.then_some(reader)
+    }
+
+    /// The handshakes that have been rejected before any connection between these ends was dissected.
+    pub fn rejected_handshakes(&self, ends: ClientAndServer) -> Option<Occurrences> {
+        let mut all = self.handshakes.iter();
+        let (_, failed) = all.find(|((key, _), failed)| *key == ends && failed.rejection.is_some())?;
+        Some(failed.attempts)
+    }
+
+    /// Forgets failed handshakes, because the checks have seen a later one between the same ends.
+    pub fn forget_handshakes(&mut self, ends: ClientAndServer) {
+        self.handshakes.retain(|(key, _), _| key != ends);
     }
 
     /// Processes a segment. Returns whether its connection can show nothing more.
@@ -137,23 +161,35 @@ impl Survey {
 
     /// Counts the attempts to connect that fail.
     fn count_attempt(&mut self, segment: &SurveyedSegment, ends: ClientAndServer) {
-        let series = match segment.tracked.analysis.event {
-            Some(TcpEvent::Syn | TcpEvent::SynRetransmitted) => &mut self.ignored,
-            Some(TcpEvent::Refused) => {
-                self.ignored.remove(&ends);
-                &mut self.refused
+        let at = segment.tracked.frame;
+        match segment.tracked.analysis.event {
+            Some(TcpEvent::Syn | TcpEvent::SynRetransmitted) => {
+                let earlier = self.ignored.get(&ends).copied();
+                self.ignored.insert(ends, Occurrences::after(earlier, at));
+                self.has_new_evidence |= earlier.is_none();
             }
+            Some(TcpEvent::Refused) => self.count_refusal(ends, None, at),
+            Some(TcpEvent::Unreachable(error)) => self.count_refusal(ends, Some(error), at),
             // In a capture of one direction, only the client's ACK shows that the server has accepted.
             _ if segment.header.ack.is_some() && !segment.header.is_rst => {
-                self.ignored.remove(&ends);
-                self.refused.remove(&ends);
-                return;
+                let (client, server) = ends;
+                let accepted = (client, segment.stream.sidecar.unwrap_or(server));
+                self.ignored.remove(&accepted);
+                self.refused.remove(&accepted);
             }
-            _ => return,
-        };
-        let earlier = series.get(&ends).copied();
-        series.insert(ends, Occurrences::after(earlier, segment.tracked.frame));
+            _ => {}
+        }
+    }
+
+    fn count_refusal(&mut self, ends: ClientAndServer, icmp_error: Option<IcmpError>, at: FrameRef) {
+        self.ignored.remove(&ends);
+        let earlier = self
+            .refused
+            .get(&ends)
+            .filter(|earlier| earlier.icmp_error == icmp_error);
         self.has_new_evidence |= earlier.is_none();
+        let attempts = Occurrences::after(earlier.map(|earlier| earlier.attempts), at);
+        self.refused.insert(ends, RefusedAttempts { attempts, icmp_error });
     }
 
     /// Processes new payload. Returns whether the protocol of the connection is settled.

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use foldhash::HashSet;
 use kraft_net::ports::{ASSUMED_PORTS, is_well_known_port};
-use kraft_protocol::util::{Endpoint, Name, NameKind};
+use kraft_protocol::util::{Endpoint, Name};
 
 use crate::State;
 use crate::client::encrypted::{first_label, is_like_broker};
@@ -42,16 +42,7 @@ pub struct UnidentifiedTls<'a> {
 impl UnidentifiedTls<'_> {
     /// The server, by the name that its clients use if that is known.
     pub fn by_name(&self, state: &State) -> Endpoint {
-        self.named(self.tls.name.as_deref(), state)
-    }
-
-    /// The server by this name, or else by its address.
-    pub fn named(&self, name: Option<&str>, state: &State) -> Endpoint {
-        let mut server = state.names.endpoint(self.address);
-        if let Some(name) = name {
-            server.host = state.names.intern(NameKind::Host, name.as_bytes());
-        }
-        server
+        state.server_by_name(self.address, self.tls.name.as_deref())
     }
 }
 
@@ -125,8 +116,7 @@ pub fn tls_servers(state: &State) -> Vec<UnidentifiedTls<'_>> {
 fn hint_for(address: SocketAddr, tls: &TlsServer, broker_hosts: &HashSet<Name>, state: &State) -> Option<TlsHint> {
     let host = state.names.known_host(address.ip());
     let port = address.port();
-    let is_known = host.is_some_and(|host| state.endpoints.servers.get(Endpoint { host, port }).is_kafka);
-    if is_known || tls.connections() == 0 || state.endpoints.survey.is_foreign(address) {
+    if state.is_known_server(address) || tls.connections() == 0 || state.endpoints.survey.is_foreign(address) {
         None
     } else if state.capture.ports.decrypted.contains(&port) {
         Some(TlsHint::DecryptedPort)

@@ -56,6 +56,7 @@ pub fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Dissection, Option
         api: header.api,
         body: None,
         body_version: 0,
+        has_older_layout: false,
         is_malformed: false,
         inner: None,
         request: None,

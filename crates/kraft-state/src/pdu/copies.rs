@@ -41,6 +41,15 @@ pub(crate) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state
         _ => CopyStatus::Original,
     };
 
+    let connection = state.connection(pdu.connection);
+    if connection.copy.sidecar.is_some() && connection.is_plaintext() {
+        let path = (
+            connection.endpoints[client_side as usize].host,
+            decoded.server(connection),
+        );
+        state.connections.copies.plaintext_sidecars.insert(path, ());
+    }
+
     match status {
         CopyStatus::Original => true,
         CopyStatus::Copy => {
@@ -78,12 +87,13 @@ fn watched_request(
     state: &State,
 ) -> WatchedRequest {
     let endpoints = state.connection(connection).endpoints;
-    let server = endpoints[client.other() as usize];
+    let sidecar = state.connection(connection).copy.sidecar;
+    let server = sidecar.unwrap_or(endpoints[client.other() as usize]);
     WatchedRequest {
         id,
         hash,
         connection,
-        sender: ProxyHost::of(endpoints[client as usize].host, &state.names),
+        sender: ProxyHost::of_client(endpoints[client as usize].host, server, &state.names),
         receiver: ProxyHost::of(server.host, &state.names),
         server,
     }
@@ -99,7 +109,7 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
     let status = match inbound {
         None => CopyStatus::Original,
         Some(_) if leg.is_refuted => CopyStatus::Original,
-        Some(_) if leg.is_outbound => CopyStatus::Copy,
+        Some(inbound) if leg.is_outbound || is_from_sidecar(&inbound, &request, state) => CopyStatus::Copy,
         // Where everything runs on one host, a client sends the same ApiVersions or Metadata to each broker at once.
         Some(inbound) if inbound.sender == request.sender && !is_workload_api(key) => CopyStatus::Original,
         Some(inbound) if proxies.get(&inbound.receiver) == Some(&request.sender) => CopyStatus::Copy,
@@ -122,6 +132,12 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
         state.watch_inbound(request);
     }
     status
+}
+
+/// Whether `inbound` was redirected to a sidecar, and `request` leaves the same host without being redirected.
+fn is_from_sidecar(inbound: &WatchedRequest, request: &WatchedRequest, state: &State) -> bool {
+    let is_redirected = |request: &WatchedRequest| state.connection(request.connection).copy.sidecar.is_some();
+    is_redirected(inbound) && !is_redirected(request) && inbound.sender == request.sender
 }
 
 /// Compares a ClientHello with those that were sent to a loopback address. Its random bytes (RFC 8446, section 4.1.2) prove

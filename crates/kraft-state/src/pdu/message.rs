@@ -11,6 +11,7 @@ use crate::facts::{
     HeartbeatResponse, MessageContent, QuorumMessage, Registration, RequestInfo, ResponseErrors, SaslStep, group, log,
     metadata, quorum,
 };
+use crate::topic_names::record_topic_names;
 use crate::{PendingRequest, State, raft};
 
 /// The owner of the values that the [`Facts`] of a message borrow.
@@ -105,6 +106,20 @@ impl<'a> DecodedPdu<'a> {
             view: StructView::nested(self.tape.events(), self.pdu.captured, inner.message.id)?,
             forwarded: pending.forwarded,
         })
+    }
+
+    /// Records only what the tree and the exports need of a message that is not diagnosed: fetch offsets and topic names.
+    #[cold]
+    pub fn record_for_display(&self, body: &MessageBody, pending: &mut PendingRequest, state: &mut State) {
+        let id = self.new_pdu.id;
+        pending.is_complete = false;
+        self.record_fetch_session(body, pending, state);
+        record_topic_names(body.view, id, &mut state.names);
+        for entry in read_log_entries(body.kind, self.pdu, self.tape, state) {
+            if let log::LogRecord::Topic { name, id: topic_id } = entry.record {
+                state.names.record_topic_name(topic_id, name, id);
+            }
+        }
     }
 
     /// For a response: the data that was kept of its request.

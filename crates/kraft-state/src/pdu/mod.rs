@@ -80,6 +80,8 @@ pub struct Dissection {
     pub body: Option<&'static MessageSpec>,
     /// The version that the body was decoded with.
     pub body_version: i16,
+    /// Whether the API version is unknown, and the body exactly fits `body_version`. It is then shown, but not diagnosed.
+    pub has_older_layout: bool,
     /// Whether the header or the body cannot be parsed. Then no value in the message proves anything.
     pub is_malformed: bool,
     /// The message inside an Envelope.
@@ -97,6 +99,11 @@ impl Dissection {
     pub fn api_name(&self) -> Option<&'static str> {
         let (key, _) = self.api?;
         Some(schema::api(key)?.name)
+    }
+
+    /// The version whose layout was used in place of an unknown one; `None` for all other messages.
+    pub fn older_layout(&self) -> Option<i16> {
+        self.has_older_layout.then_some(self.body_version)
     }
 
     /// The side of the client, given the side that has sent this PDU.
@@ -122,6 +129,7 @@ impl Dissection {
     }
 
     /// The fields of the body that may be used as evidence. Returns `None` if the body is malformed or was not decoded.
+    /// Those of an [older layout](Self::has_older_layout) may be shown and counted, but no check gets them.
     ///
     /// Servers disagree about the layout of an ApiVersions response with an error, so only its error code counts.
     pub fn evidence<'a>(&self, pdu: &'a [u8], tape: &'a Tape) -> Option<StructView<'a>> {

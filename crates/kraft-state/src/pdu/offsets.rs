@@ -16,18 +16,7 @@ impl DecodedPdu<'_> {
         if is_data_response && !body.view.has_error_or_throttle() {
             state.cluster_view_mut(self.pdu.connection).has_traffic = true;
         }
-        if let Some(config) = FetchConfig::read(body.view) {
-            let connection = state.connection_mut(self.pdu.connection);
-            let previous = std::mem::replace(&mut connection.fetch.config, config);
-            // The offsets of a fetch session are out of date if the capture lacks one of their changes.
-            if id == FETCH_REQUEST.id && (self.tape.stop().is_some() || config.skips_epoch_after(previous)) {
-                connection.fetch.offsets.clear();
-            }
-            if let (None, Some(replica)) = (previous.replica_id, config.replica_id) {
-                let host = connection.endpoints[self.client_side() as usize].host;
-                state.record_node_id(host, replica);
-            }
-        }
+        self.record_fetch_config(body, state);
 
         if let Some(request) = body.view.cast::<FetchRequest>() {
             update_latency::on_follower_fetch(self.partitions, self.pdu.connection, self.pdu.frame.time, state);
@@ -37,6 +26,33 @@ impl DecodedPdu<'_> {
             update_latency::on_follower_response(self.partitions, self.pdu.connection, state);
         } else if id == PRODUCE_RESPONSE.id {
             self.record_produced_offsets(state);
+        }
+    }
+
+    /// Applies only the offsets of a fetch session, which tell the records that a consumer has asked for.
+    pub(super) fn record_fetch_session(&self, body: &MessageBody, pending: &mut PendingRequest, state: &mut State) {
+        self.record_fetch_config(body, state);
+        if let Some(request) = body.view.cast::<FetchRequest>() {
+            self.record_fetch_offsets(request, pending, state);
+        } else if body.kind.id == FETCH_RESPONSE.id {
+            self.record_lags(state);
+        }
+    }
+
+    #[inline]
+    fn record_fetch_config(&self, body: &MessageBody, state: &mut State) {
+        let Some(config) = FetchConfig::read(body.view) else {
+            return;
+        };
+        let connection = state.connection_mut(self.pdu.connection);
+        let previous = std::mem::replace(&mut connection.fetch.config, config);
+        // The offsets of a fetch session are out of date if the capture lacks one of their changes.
+        if body.kind.id == FETCH_REQUEST.id && (self.tape.stop().is_some() || config.skips_epoch_after(previous)) {
+            connection.fetch.offsets.clear();
+        }
+        if let (None, Some(replica)) = (previous.replica_id, config.replica_id) {
+            let host = connection.endpoints[self.client_side() as usize].host;
+            state.record_node_id(host, replica);
         }
     }
 

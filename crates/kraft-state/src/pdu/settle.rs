@@ -44,14 +44,16 @@ fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State) {
     let is_before_first = connection.transport.read[sender].before_first_message.is_none();
     let is_identified = dissection.api.is_some() || dissection.kind == PduKind::SaslToken;
 
-    if has_unknown_api(dissection, connection) {
-        let requests = u64::from(dissection.direction == Direction::Request);
+    if let (Some((key, _)), true) = (dissection.api, has_unknown_api(dissection, connection)) {
+        let reason = if dissection.has_older_layout {
+            UnreadReason::OlderLayout
+        } else {
+            UnreadReason::UnknownApi
+        };
         let example = example(decoded, connection);
-        state
-            .capture
-            .coverage
-            .settled
-            .add_unread(UnreadReason::UnknownApi, requests, bytes, example);
+        state.capture.coverage.settled.add_unread(reason, 1, bytes, example);
+        state.record_gap(pdu.connection, pdu.frame);
+        state.capture.gaps.unknown_versions.insert((key, example.server), ());
     } else if is_doubtful {
         let example = example(decoded, connection);
         state
@@ -134,9 +136,10 @@ fn has_unknown_api(dissection: &Dissection, connection: &Connection) -> bool {
         .api_versions
         .as_ref()
         .is_some_and(|offer| offer.rules_out(api));
-    // An unknown version of ApiVersions loses nothing: if the server is older too, the client repeats the request in an
-    // older version.
-    !is_ruled_out && key != API_VERSIONS_REQUEST.key
+    // If the server rejects a version of ApiVersions, the client repeats it in an older one. So only the response tells.
+    let is_rejected = dissection.body.is_some() && !dissection.has_older_layout;
+    let is_negotiation = key == API_VERSIONS_REQUEST.key && (dissection.direction == Direction::Request || is_rejected);
+    !is_ruled_out && !is_negotiation
 }
 
 fn example(decoded: &DecodedPdu, connection: &Connection) -> UnreadExample {

@@ -1,5 +1,7 @@
 //! A server closes the connection instead of responding. What was said on it before shows the cause.
 
+use std::net::SocketAddr;
+
 use kraft_net::ports::{ZOOKEEPER, is_common_broker_port, resembles_default_port};
 use kraft_net::seen;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
@@ -94,6 +96,9 @@ pub(super) fn cause(context: &EventContext, step: Step, streak: Occurrences) -> 
     // recognized if the server has accepted the header before.
     if context.tcp?.has_proxy_header && context.is_unanswered() && !context.known_server().accepts_proxy_header {
         return proxy_header(context);
+    }
+    if let (Some(sidecar), true) = (context.tcp?.sidecar, context.is_unanswered()) {
+        return is_for_kafka(context).then(|| closed_by_sidecar(context, step, sidecar));
     }
     let cause = match step {
         Step::ClientHello => no_tls(context, streak),
@@ -270,6 +275,18 @@ fn proxy_header(context: &EventContext) -> Option<Finding> {
         return Some(PROXY_HEADER_REJECTED.says(cause.likely(), remedy));
     }
     None
+}
+
+/// A sidecar also closes a connection if it cannot pass it on, so the server may never have seen it.
+fn closed_by_sidecar(context: &EventContext, step: Step, sidecar: SocketAddr) -> Finding {
+    let cause = say!(
+        "The sidecar at {sidecar} closed the connection to {server} {when}",
+        sidecar = context.state.names.endpoint(sidecar),
+        server = context.server,
+        when = step.when()
+    );
+    let remedy = "See the logs of the sidecars at both ends, and check that they can reach the server's listener";
+    CLOSED_WITHOUT_RESPONSE.says(cause, remedy)
 }
 
 fn login_over_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {

@@ -1,13 +1,13 @@
 //! The causes for a server that refuses connections, or does not respond to the SYN.
 
 use kraft_net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
-use kraft_net::{LOSS_TIMEOUT, TcpEvent, TlsSession};
+use kraft_net::{IcmpError, LOSS_TIMEOUT, TcpEvent, TlsSession};
 use kraft_protocol::util::{Endpoint, Timestamp, is_loopback};
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS};
 use kraft_state::{AdvertisedBroker, BootstrapContact, Occurrences, ServerKind, is_ipv6};
 
-use super::step::CANNOT_CONNECT;
-use crate::checks::context::{EventContext, SYNS, is_like_node};
+use super::step::{CANNOT_CONNECT, Ending, FailedStep, Step};
+use crate::checks::context::{EventContext, NetworkEvent, SYNS, is_like_node};
 use crate::{Episode, Failure, FailureSink, Finding, LIKELY, Recorder, Sentence, rules, say};
 
 rules! {
@@ -114,8 +114,16 @@ pub(super) fn cause(context: &EventContext, episode: &Episode) -> Option<Finding
     Some(cause?.once_per(streak.first.frame))
 }
 
+/// Whether the attempt has ended with an error, as it does while a server or its pod restarts.
 fn is_refused(context: &EventContext) -> bool {
-    context.after(TcpEvent::Refused).is_some()
+    context.after(TcpEvent::Refused).is_some() || icmp_error(context).is_some()
+}
+
+const fn icmp_error(context: &EventContext) -> Option<IcmpError> {
+    match *context.event {
+        NetworkEvent::Tcp(TcpEvent::Unreachable(error)) => Some(error),
+        _ => None,
+    }
 }
 
 /// The cause and the remedy, if a client resolves localhost to ::1 and does not try 127.0.0.1.
@@ -163,12 +171,15 @@ fn bootstrap(context: &EventContext, streak: Occurrences) -> Option<Finding> {
         cause,
         "Check whether the broker is down, and that `bootstrap.servers` has its address",
     ));
-    (streak.count >= REPEATED).then(|| NO_BROKER_FOUND.says(cause, remedy))
+    // An ICMP error says more than this.
+    (streak.count >= REPEATED && icmp_error(context).is_none()).then(|| NO_BROKER_FOUND.says(cause, remedy))
 }
 
 /// The verb for a server that does not accept the connections of clients.
-const fn how_it_fails(is_refused: bool) -> &'static str {
-    if is_refused {
+fn how_it_fails(context: &EventContext) -> &'static str {
+    if icmp_error(context).is_some() {
+        "is unreachable (ICMP) for"
+    } else if is_refused(context) {
         "refuses connections from"
     } else {
         "does not respond to"
@@ -193,7 +204,6 @@ fn advertiser(context: &EventContext) -> Option<AdvertisedBroker> {
 
 fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occurrences) -> Option<Finding> {
     let state = context.state;
-    let is_refused = is_refused(context);
     let AdvertisedBroker {
         address: server,
         broker: id,
@@ -220,7 +230,7 @@ fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occu
     }
 
     let broker = id.map_or(say!("a broker"), |id| say!("broker {id}", id));
-    let fails = how_it_fails(is_refused);
+    let fails = how_it_fails(context);
     if is_right {
         let cause = say!(
             "{server} {fails} clients, so they cannot reach {broker}",
@@ -263,7 +273,7 @@ fn controller(context: &EventContext, episode: &Episode) -> Option<Finding> {
         return Some(controller_unreachable(context, kind, streak.first.time));
     }
     // A client that backs off is still refused, so its attempts go on counting.
-    if !is_refused || !(is_certain || is_node || !episode.causes.is_empty()) {
+    if context.after(TcpEvent::Refused).is_none() || !(is_certain || is_node || !episode.causes.is_empty()) {
         return None;
     }
     let cause = say!("{server} refused connections (RST)", server);
@@ -305,6 +315,17 @@ fn is_down(context: &EventContext, streak: &Occurrences) -> bool {
 
 fn controller_unreachable(context: &EventContext, kind: ServerKind, since: Timestamp) -> Finding {
     let server = context.server;
+    if let Some(error) = icmp_error(context) {
+        let cause = say!(
+            "{server} cannot be reached: ICMP reports {error}",
+            server,
+            error = error.name()
+        );
+        return CONTROLLER_UNREACHABLE.says(
+            cause,
+            FailedStep::new(Step::Connect, Ending::Unreachable(error)).remedy(),
+        );
+    }
     let is_refused = is_refused(context);
     let fails = if is_refused {
         "refuses all connections"
@@ -376,7 +397,7 @@ fn advertised_over_tls(context: &EventContext, contact: BootstrapContact, streak
         return None;
     }
 
-    let fails = how_it_fails(is_refused(context));
+    let fails = how_it_fails(context);
     if is_new {
         let cause = say!(
             "{server} {fails} clients, but {first} {LIKELY}advertises it",

@@ -5,7 +5,7 @@ use kraft_net::{DnsKind, TcpEvent, seen};
 use kraft_protocol::util::{Endpoint, FindingId};
 use kraft_state::facts::ClientKey;
 use kraft_state::thresholds::HANG;
-use kraft_state::{SaslTurn, State, is_workload_api};
+use kraft_state::{Occurrences, SaslTurn, State, is_workload_api};
 
 use super::step::{
     CANNOT_CONNECT, Ending, FOREIGN_RESPONSE, FailedStep, HANDSHAKE_FAILED, HANDSHAKE_INCOMPLETE, NO_FIRST_RESPONSE,
@@ -26,6 +26,7 @@ pub(super) fn failed_step(context: &EventContext, engine: &Engine) -> Option<Fai
             (Step::Resolve { resolver, result }, Ending::ByServer)
         }
         NetworkEvent::Tcp(TcpEvent::Refused) => (Step::Connect, Ending::ByServer),
+        NetworkEvent::Tcp(TcpEvent::Unreachable(error)) => (Step::Connect, Ending::Unreachable(error)),
         NetworkEvent::Tcp(TcpEvent::SynRetransmitted) => (Step::Connect, Ending::Unanswered),
         NetworkEvent::Tcp(TcpEvent::SynAfterAccept) => (Step::Connect, Ending::ByClient),
         NetworkEvent::Tls(TlsEvent::Failed(ref handshake)) if handshake.cause == TlsFailureCause::ServerLate => {
@@ -86,16 +87,27 @@ fn pending_step(context: &EventContext, engine: &Engine) -> Option<Step> {
     Some(Step::Request(api))
 }
 
-/// Whether a connection only ends because its handshake has failed, or its server speaks another protocol.
+/// Whether a connection only ends because its handshake has failed, its server speaks another protocol, or its sidecar
+/// cannot connect.
 pub(super) fn has_failed_before(context: &EventContext, engine: &Engine) -> bool {
     let has_response = context.connection.is_some_and(|connection| {
         connection.usage.first_matched_response.is_some()
             || connection.undecrypted().is_some_and(|tls| tls.responses > 0)
     });
     let is_open = |symptom| engine.current(context.endpoint(), symptom).is_some();
-    context.after(TcpEvent::Closed).is_some()
-        && !has_response
-        && (is_open(&HANDSHAKE_FAILED) || is_open(&FOREIGN_RESPONSE))
+    let (Some(tcp), false) = (context.after(TcpEvent::Closed), has_response) else {
+        return false;
+    };
+    is_open(&HANDSHAKE_FAILED)
+        || surveyed_rejections(context).is_some()
+        || is_open(&FOREIGN_RESPONSE)
+        || (tcp.sidecar.is_some() && is_open(&CANNOT_CONNECT))
+}
+
+/// The TLS handshakes of the same host that were rejected before the server was known as Kafka.
+fn surveyed_rejections(context: &EventContext) -> Option<Occurrences> {
+    let ends = context.state.surveyed_ends(context.connection?)?;
+    context.state.endpoints.survey.rejected_handshakes(ends)
 }
 
 /// Records a step that fails. `known_cause` is one that an earlier check has found in the same event.
@@ -114,6 +126,10 @@ pub(super) fn on_failure(
     let mut failure = failed.failure(client_host, server, context.at);
     failure.attributes.server = Some(server);
     failure.attributes.client = context.kafka_client();
+    if let (Step::TlsHandshake, Some(earlier)) = (failed.step, surveyed_rejections(context)) {
+        failure = failure.since(earlier.first);
+        failure.attempts = earlier.count.saturating_add(1);
+    }
     let Some(failure) = weigh(failure, failed, context, out) else {
         return;
     };
@@ -137,7 +153,7 @@ fn weigh(failure: Failure, failed: FailedStep, context: &EventContext, out: &mut
         (Step::Connect, Ending::ByClient) | (Step::TlsHandshake | Step::LateHandshake | Step::SaslToken, _) => {
             Some(failure)
         }
-        (Step::Connect, _) => connect::weigh(failure, context, out),
+        (Step::Connect, _) | (_, Ending::Unreachable(_)) => connect::weigh(failure, context, out),
         (_, Ending::ByServer) => Some(closed::weigh(failure, failed, context, out.engine())),
         (_, Ending::ByClient | Ending::Unanswered) => unanswered::weigh(failure, failed.step, context),
     }
@@ -147,7 +163,7 @@ fn cause(context: &EventContext, failed: FailedStep, episode: &Episode) -> Optio
     match context.event {
         NetworkEvent::UnknownHost { .. } => addresses::name_behind_tls(context),
         NetworkEvent::Tcp(TcpEvent::SynAfterAccept) => None,
-        NetworkEvent::Tcp(TcpEvent::Refused | TcpEvent::SynRetransmitted) => connect::cause(context, episode),
+        _ if failed.step == Step::Connect => connect::cause(context, episode),
         NetworkEvent::Tls(_) if failed.step == Step::LateHandshake => None,
         NetworkEvent::Tls(TlsEvent::Failed(handshake)) => tls::cause_of(handshake, context),
         NetworkEvent::ForeignResponse(protocol) => Some(foreign::cause(*protocol, context.server)),

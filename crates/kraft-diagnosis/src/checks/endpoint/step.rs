@@ -1,6 +1,6 @@
 //! The steps from a server's address to the first request that it serves, and the words for one that fails.
 
-use kraft_net::DnsKind;
+use kraft_net::{DnsKind, IcmpError};
 use kraft_protocol::util::{Endpoint, FrameRef, Name, NameTable};
 use kraft_state::{LookupSeries, Occurrences};
 
@@ -12,8 +12,8 @@ rules! {
     /// looked up right after a server's response keeps failing to resolve. Kubernetes and Docker can remove a broker's
     /// name while it is down.
     problem UNKNOWN_HOST = "unknown_host", "Broker's host name does not resolve";
-    /// Fires when a SYN to a server that is or may be Kafka gets a reset, or is retransmitted because nothing responds.
-    /// This is expected while a server starts or restarts, and may be harmless for a spare address in
+    /// Fires when a SYN to a server that is or may be Kafka gets a reset or an ICMP error, or is retransmitted because
+    /// nothing responds. This is expected while a server starts or restarts, and may be harmless for a spare address in
     /// `bootstrap.servers`.
     problem CANNOT_CONNECT = "cannot_connect", "Connection attempts fail", outage;
     /// Fires when a client repeats its SYN although the capture shows the server's SYN-ACK, instead of completing the
@@ -112,6 +112,8 @@ pub(super) enum Ending {
     ByClient,
     /// The client is left waiting.
     Unanswered,
+    /// An ICMP error says that the SYN was not delivered.
+    Unreachable(IcmpError),
     /// The server responds, but not in Kafka's protocol.
     OtherProtocol,
 }
@@ -130,13 +132,13 @@ pub(super) struct FailedStep {
     pub(super) ending: Ending,
 }
 
-/// Rewords the episodes in which some connections were refused and others got no response. The count covers both
+/// Rewords the episodes whose connections have failed in different ways. The count covers all
 /// outcomes, so a text that names only one would be wrong.
 pub(super) fn at_end(out: &mut Finalizer) {
     out.revise(&[&CANNOT_CONNECT], |episode, _| {
         if let (Component::Endpoint { client_host, server }, true) = (episode.component, episode.has_mixed_failures) {
             let text = say!(
-                "{host} failed to connect to {server} ({often}): it got a reset or no response",
+                "{host} failed to connect to {server} ({often}): it got an error (RST or ICMP) or no response",
                 host = Argument::Party(client_host),
                 server,
                 often = Extent::HowOften
@@ -191,6 +193,7 @@ impl FailedStep {
     fn symptom_and_outcome(self) -> (&'static Rule, &'static str) {
         match (self.step, self.ending) {
             (_, Ending::OtherProtocol) => (&FOREIGN_RESPONSE, REJECTED_OUTCOME),
+            (_, Ending::Unreachable(error)) => (&CANNOT_CONNECT, error.name()),
             (Step::Resolve { .. }, _) => (&UNKNOWN_HOST, "not resolved"),
             (Step::Connect, Ending::ByServer) => (&CANNOT_CONNECT, REFUSED_OUTCOME),
             (Step::Connect, Ending::Unanswered) => (&CANNOT_CONNECT, NO_RESPONSE_OUTCOME),
@@ -212,6 +215,7 @@ impl FailedStep {
                 host,
                 often
             ),
+            (_, Ending::Unreachable(error)) => describe_icmp_error(host, server, error),
             (Step::Resolve { resolver, result }, _) => describe_lookup(host, server.host, resolver, result),
             (Step::Connect, Ending::ByServer) => {
                 say!(
@@ -267,6 +271,13 @@ impl FailedStep {
     pub(super) const fn remedy(self) -> &'static str {
         match (self.step, self.ending) {
             (_, Ending::OtherProtocol) => "Check the address, and compare `security.protocol` with the listener",
+            (_, Ending::Unreachable(IcmpError::PortUnreachable | IcmpError::Prohibited)) => {
+                "Check the firewall of the host that sends the ICMP error. In Kubernetes, also check that the Service has \
+                 a ready pod"
+            }
+            (_, Ending::Unreachable(_)) => {
+                "Check that the host is running and still has this address, and check the route to it"
+            }
             (Step::Resolve { .. }, Ending::Unanswered) => {
                 "Check that this DNS server is running, and that firewalls and network policies allow port 53"
             }
@@ -335,4 +346,14 @@ mod tests {
         Step::Request(999).when().write(&NameTable::default(), &mut text);
         assert_eq!(text, "before any response to unknown API");
     }
+}
+
+fn describe_icmp_error(host: Argument, server: Endpoint, error: IcmpError) -> Sentence {
+    say!(
+        "{host} cannot connect to {server} ({often}): ICMP reports {error}",
+        host,
+        server,
+        often = Extent::HowOften,
+        error = error.name()
+    )
 }

@@ -52,7 +52,7 @@ enum Observation<'a> {
     /// The DNS lookups of this host fail.
     Lookup(IpAddr, &'a LookupSeries),
     Connect(ClientAndServer, Occurrences, Ending),
-    Handshakes(ClientAndServer, &'a FailedHandshakes, UnidentifiedTls<'a>),
+    Handshakes(ClientAndServer, &'a FailedHandshakes),
     Tls(UnidentifiedTls<'a>),
 }
 
@@ -61,7 +61,7 @@ impl Observation<'_> {
         match *self {
             Observation::Lookup(_, series) => series.messages,
             Observation::Connect(_, attempts, _) => attempts,
-            Observation::Handshakes(_, failed, _) => failed.attempts,
+            Observation::Handshakes(_, failed) => failed.attempts,
             Observation::Tls(UnidentifiedTls { tls, .. }) => Occurrences::new(tls.first, tls.first, tls.connections()),
         }
     }
@@ -74,15 +74,18 @@ impl Observation<'_> {
         }
     }
 
-    /// Whether this is a lasting failure on an assumed port. No retry cures a rejected handshake.
+    /// Whether this is a lasting failure at a known server or on an assumed port. No retry cures a rejected handshake.
     fn is_warning(&self, state: &State) -> bool {
-        let is_rejected = matches!(self, Observation::Handshakes(_, failed, _) if failed.rejection.is_some());
+        let is_rejected = matches!(self, Observation::Handshakes(_, failed) if failed.rejection.is_some());
         let is_lasting = is_rejected || self.seen().duration() >= MIN_SUSTAINED_TIME;
-        let is_refused = matches!(self, Observation::Connect(.., Ending::ByServer));
+        let is_refused = matches!(
+            self,
+            Observation::Connect(.., Ending::ByServer | Ending::Unreachable(_))
+        );
         is_lasting
-            && self
-                .failing_ends()
-                .is_some_and(|ends| suggests_kafka(ends, is_refused, state))
+            && self.failing_ends().is_some_and(|ends @ (_, server)| {
+                state.is_known_server(server) || suggests_kafka(ends, is_refused, state)
+            })
     }
 
     /// Makes the failure of this observation a note, or at most a warning.
@@ -129,8 +132,8 @@ fn tls_observations(state: &State) -> Vec<Observation<'_>> {
     let mut observations = Vec::new();
     let mut failing = HashSet::default();
     for ((ends @ (_, address), _), failed) in state.endpoints.survey.handshakes.iter() {
-        if let Some(server) = servers.get(&address) {
-            observations.push(Observation::Handshakes(ends, failed, *server));
+        if servers.contains_key(&address) || state.is_known_server(address) {
+            observations.push(Observation::Handshakes(ends, failed));
             failing.insert(address);
         }
     }
@@ -145,12 +148,13 @@ fn tls_observations(state: &State) -> Vec<Observation<'_>> {
 fn failed_attempts(state: &State) -> Vec<Observation<'_>> {
     let survey = &state.endpoints.survey;
     let mut observations = Vec::new();
-    for (ends @ (_, server), attempts) in survey.refused.iter() {
+    for (ends @ (_, server), refused) in survey.refused.iter() {
         // Both addresses of localhost are one server.
         let ipv4 = SocketAddr::from((Ipv4Addr::LOCALHOST, server.port()));
         let is_twin = server.ip() == Ipv6Addr::LOCALHOST && survey.refused.get(&(ipv4.ip(), ipv4)).is_some();
         if may_be_sought(ends, state) && !is_twin {
-            observations.push(Observation::Connect(ends, *attempts, Ending::ByServer));
+            let ending = refused.icmp_error.map_or(Ending::ByServer, Ending::Unreachable);
+            observations.push(Observation::Connect(ends, refused.attempts, ending));
         }
     }
     for (ends, attempts) in survey.ignored.iter() {
@@ -243,17 +247,17 @@ fn record(observation: &Observation, state: &State, out: &mut Finalizer) {
             let failure = failed.failures(state.names.host(host), state.names.endpoint(server), attempts);
             out.failure(endpoint(ends, state), observation.weigh(failure, state));
         }
-        Observation::Handshakes(ends @ (client, _), failed, server) => {
+        Observation::Handshakes(ends @ (client, server), failed) => {
             let step = if failed.rejection.is_some() {
                 Step::TlsHandshake
             } else {
                 Step::ClientHello
             };
             let step = FailedStep::new(step, Ending::by(failed.is_ended_by_client));
-            let by_name = server.named(failed.name.as_deref(), state);
+            let by_name = state.server_by_name(server, failed.name.as_deref());
             let failure = step.failures(state.names.host(client), by_name, failed.attempts);
             out.failure(endpoint(ends, state), observation.weigh(failure, state))
-                .because(rejection(client, &server, failed, state));
+                .because(rejection(ends, failed, state));
         }
         Observation::Tls(server) => {
             let text = say!(
@@ -303,7 +307,7 @@ fn endpoint((client, server): ClientAndServer, state: &State) -> Component {
 }
 
 /// The cause of the last failed handshake, if a side has rejected it.
-fn rejection(client: IpAddr, server: &UnidentifiedTls, failed: &FailedHandshakes, state: &State) -> Option<Finding> {
+fn rejection((client, server): ClientAndServer, failed: &FailedHandshakes, state: &State) -> Option<Finding> {
     let rejection = failed.rejection.as_ref()?;
     let context = EventContext {
         event: &NetworkEvent::Tls(TlsEvent::Failed(rejection.clone())),
@@ -314,16 +318,18 @@ fn rejection(client: IpAddr, server: &UnidentifiedTls, failed: &FailedHandshakes
             host: state.names.host(client),
             id: None,
         },
-        server: server.named(failed.name.as_deref(), state),
+        server: state.server_by_name(server, failed.name.as_deref()),
         connection: None,
         state,
     };
     let mut cause = cause_of(rejection, &context)?;
-    cause.remedy = say!(
-        "{next}. {remedy}",
-        next = try_port(server.address, state),
-        remedy = cause.remedy.clone()
-    );
+    if !state.is_known_server(server) {
+        cause.remedy = say!(
+            "{next}. {remedy}",
+            next = try_port(server, state),
+            remedy = cause.remedy.clone()
+        );
+    }
     Some(cause)
 }
 

@@ -176,6 +176,22 @@ pub(super) const PAIRS: &[Pair] = &[
         rule: "unknown_version",
         triggers: |scenario| {
             send_edited(scenario, |bytes| {
+                replace_field(bytes, "RequestHeader.RequestApiVersion", &[0, 8])
+            });
+        },
+        does_not_trigger: |scenario| {
+            send_edited(scenario, |bytes| {
+                replace_field(bytes, "RequestHeader.RequestApiVersion", &[0, 7])
+            });
+        },
+        field: "RequestHeader.RequestApiVersion",
+        evidence_frame: None,
+        text: "v8 is unknown; this plugin decodes v0 to v4",
+    },
+    Pair {
+        rule: "older_layout",
+        triggers: |scenario| {
+            send_edited(scenario, |bytes| {
                 replace_field(bytes, "RequestHeader.RequestApiVersion", &[0, 5])
             });
         },
@@ -186,7 +202,7 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "RequestHeader.RequestApiVersion",
         evidence_frame: None,
-        text: "v5 is unknown; this plugin decodes v0 to v4",
+        text: "v5 is unknown; decoded with the layout of v4, whose fields may have changed",
     },
     Pair {
         rule: "unframed",

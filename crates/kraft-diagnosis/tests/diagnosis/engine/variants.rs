@@ -3,11 +3,14 @@
 
 use kraft_capture::report_from;
 use kraft_report::{Cell, NotReadReason, Report, Verdict};
-use kraft_testing::capture_writer::{CaptureWriter, End};
-use kraft_testing::corpus::{name, recordings};
+use kraft_testing::accidents::with_first_bytes_apart;
+use kraft_testing::capture_writer::{CaptureWriter, End, with_ports_mapped};
+use kraft_testing::corpus::{in_parallel, list_folder, name, recordings};
 use kraft_testing::files::in_repository;
-use kraft_testing::frames::{ETHERNET_HEADER_LEN, Frame, frames};
+use kraft_testing::frames::{ETHERNET_HEADER_LEN, Frame, frames, frames_in};
+use kraft_testing::newer::VersionedCapture;
 use kraft_testing::random::Random;
+use kraft_testing::recordings::{alarms, read_capture, report_of_frames, rules};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
 /// The report of `frames` if at most `snap_length` bytes of each are captured.
@@ -162,4 +165,66 @@ fn without_responses_the_outcome_of_records_is_unknown_and_not_zero() {
     let producer = &report.tables["producers"][0];
     assert_eq!(producer["sent"], 60);
     assert_eq!([&producer["acknowledged"], &producer["failed"]], [&Cell::Unknown; 2]);
+}
+
+#[test]
+fn a_size_prefix_in_its_own_segment_loses_no_message() {
+    let compared = in_parallel(&recordings(), |path| {
+        let unlisted = |port| {
+            if (9092..=9098).contains(&port) {
+                port - 2000
+            } else {
+                port
+            }
+        };
+        let frames = frames_in(&with_ports_mapped(&read_capture(path), unlisted));
+        let whole = report_of_frames(&frames);
+        for length in [1, 4, 13] {
+            let split = report_of_frames(&with_first_bytes_apart(&frames, length));
+            assert_eq!(
+                split.capture.messages,
+                whole.capture.messages,
+                "{} after {length}",
+                name(path)
+            );
+            // An MTU black hole would have let the new, small segments through.
+            if name(path) != "report-mtu-black-hole.pcap" {
+                assert_eq!(rules(&split), rules(&whole), "{} after {length}", name(path));
+            }
+        }
+    });
+    assert!(compared.len() > 70);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_newer_version_of_any_api_raises_no_alarm_in_a_healthy_capture() {
+    let mut paths = recordings();
+    for folder in ["captures/healthy", "captures/frameworks"] {
+        paths.extend(list_folder(&in_repository(folder)));
+    }
+    paths.retain(|path| name(path).ends_with(".pcap") || name(path).ends_with(".pcap.zst"));
+    // Despite its name, this file is in the pcapng format, which cannot be rewritten here.
+    paths.retain(|path| name(path) != "admin.pcap.zst");
+    paths.sort();
+    paths.dedup();
+
+    let variants = in_parallel(&paths, |path| {
+        let frames = frames_in(&read_capture(path));
+        if alarms(&report_of_frames(&frames)).next().is_some() {
+            return 0;
+        }
+        let capture = VersionedCapture::new(frames);
+        for key in capture.keys() {
+            let report = report_from(&capture.raised(key, 1)[..]).expect("the capture should be valid");
+            assert_eq!(
+                report.verdict,
+                Verdict::Incomplete,
+                "{}, API {key}: {report}",
+                name(path)
+            );
+        }
+        capture.keys().len()
+    });
+    assert!(variants.iter().sum::<usize>() > 300);
 }

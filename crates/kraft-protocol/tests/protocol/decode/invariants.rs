@@ -6,7 +6,7 @@ use std::iter;
 use kraft_analysis::{Dissection, Pass, Pdu, write_info};
 use kraft_export::DecodedMessage;
 use kraft_net::Side;
-use kraft_protocol::bytes::{BASE_EVENT_LIMIT, FieldValue, StopReason, Tape, TapeEvent};
+use kraft_protocol::bytes::{BASE_EVENT_LIMIT, Fault, FieldValue, StopReason, Tape, TapeEvent};
 use kraft_protocol::schema::header;
 use kraft_protocol::util::{ConnectionId, Direction, Timestamp};
 use kraft_state::State;
@@ -227,8 +227,8 @@ fn assert_is_prefix(cut: &[TapeEvent], whole: &[TapeEvent], captured: u32) {
     );
 }
 
-/// Removes from an event what depends on later bytes: the length of a container, whether a message has an error, and
-/// whether a string is secret.
+/// Removes from an event what depends on later bytes: the length of a container, whether a message has an error,
+/// whether a string is secret, and whether an older layout fits.
 fn normalized(event: &TapeEvent) -> TapeEvent {
     match *event {
         TapeEvent::Open {
@@ -258,6 +258,17 @@ fn normalized(event: &TapeEvent) -> TapeEvent {
             at,
             len,
             value: FieldValue::Hidden { prefix },
+        },
+        TapeEvent::Fault {
+            field,
+            at,
+            len,
+            fault: Fault::UnknownVersion { version, last, .. },
+        } => TapeEvent::Fault {
+            field,
+            at,
+            len,
+            fault: Fault::OlderLayout { version, layout: last },
         },
         other => other,
     }

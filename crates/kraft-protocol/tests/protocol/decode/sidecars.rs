@@ -423,7 +423,7 @@ fn is_unknown_version(dissected: &DissectedPdu) -> bool {
         matches!(
             event,
             TapeEvent::Fault {
-                fault: Fault::UnknownVersion { .. },
+                fault: Fault::UnknownVersion { .. } | Fault::OlderLayout { .. },
                 ..
             }
         )

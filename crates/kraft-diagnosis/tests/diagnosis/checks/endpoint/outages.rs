@@ -126,7 +126,7 @@ fn refused_connections_are_not_counted_as_unanswered() {
     }
     assert_eq!(
         &*only_alarm(&report_of_written(writer)).text,
-        "10.20.0.1 failed to connect to 10.20.0.2:9092 (4 times in 4 s): it got a reset or no response"
+        "10.20.0.1 failed to connect to 10.20.0.2:9092 (4 times in 4 s): it got an error (RST or ICMP) or no response"
     );
 }
 

@@ -1,0 +1,140 @@
+//! Tests that connections to unlisted ports are read from their first byte, however that is split into segments.
+
+use kraft::{NotReadReason, Verdict};
+use kraft_testing::accidents::with_first_bytes_apart;
+use kraft_testing::capture_writer::{CaptureWriter, End, with_ports_mapped};
+use kraft_testing::frames::{frames_in, pcap};
+use kraft_testing::produce;
+use kraft_testing::protocols::PROTOCOLS;
+use kraft_testing::random::Random;
+use kraft_testing::recordings::{cause_of, only_alarm, recording};
+use kraft_testing::secrets_capture::SecretsCapture;
+use kraft_testing::tls_twin::{TlsTwin, TwinOptions};
+
+use super::report::{of_both_hosts, read};
+use crate::harness::tshark::tshark;
+
+/// Adds a connection to an unlisted port with these segments, and responses with the ids up to `requests`.
+fn send(writer: &mut CaptureWriter, client: u16, segments: &[&[u8]], requests: i32) {
+    let mut connection = writer.open(client, 7777);
+    for segment in segments {
+        writer.send(&mut connection, End::Client, segment);
+    }
+    for id in 1..=requests {
+        writer.send(&mut connection, End::Server, &produce::response(9, id, 1));
+    }
+}
+
+#[test]
+fn a_first_request_is_read_wherever_it_is_split() {
+    let both = [1, 2].map(|id| produce::request(9, id, "web", 10)).concat();
+    let inside_second = both.len() - 20;
+    let cases = [
+        ("prefix", vec![&both[..4], &both[4..]]),
+        (
+            "pipelined",
+            vec![&both[..4], &both[4..inside_second], &both[inside_second..]],
+        ),
+        ("pairs", both.chunks(2).collect()),
+    ];
+    for (name, segments) in cases {
+        let mut writer = CaptureWriter::new();
+        send(&mut writer, 40_000, &segments, 2);
+        let capture = writer.finish();
+        let twin = TlsTwin::of(&frames_in(&capture), TwinOptions::default());
+        let keys = format!(
+            "tls.keylog_file:{}",
+            tshark().write("first-bytes.keys", twin.key_log.as_bytes())
+        );
+        let mut reports = vec![kraft::report_from(&capture[..]).expect("the capture should be valid")];
+        for bytes in [capture, pcap(&twin.frames)] {
+            let file = tshark().write("first-bytes.pcap", &bytes);
+            reports.extend(["-n", "-2"].map(|passes| read(&[passes, "-r", &file, "-o", &keys, "-z", "kraft,json"])));
+        }
+        for (index, report) in reports.iter().enumerate() {
+            assert_eq!(
+                (report.capture.messages, &report.not_read),
+                (4, &vec![]),
+                "{name} {index}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_plugin_says_that_it_has_missed_a_long_first_request_to_an_unknown_server() {
+    let [long, short] = [(1, 5000), (2, 10)].map(|(id, bytes)| produce::request(9, id, "web", bytes));
+    let mut writer = CaptureWriter::new();
+    for client in [40_000, 40_001] {
+        send(
+            &mut writer,
+            client,
+            &[&long[..4], &long[4..1500], &long[1500..], &short],
+            2,
+        );
+    }
+    let file = tshark().write("long-first-request.pcap", &writer.finish());
+
+    let plugin = read(&["-r", &file, "-z", "kraft,json"]);
+    assert_eq!(plugin.capture.messages, 7);
+    assert_eq!(
+        (plugin.not_read[0].reason, plugin.not_read[0].count),
+        (NotReadReason::Undecoded, 1)
+    );
+    let offline = kraft::report(&file).expect("the capture should be readable");
+    assert_eq!((offline.capture.messages, offline.not_read), (8, vec![]));
+}
+
+#[test]
+fn other_protocols_that_send_their_first_bytes_apart_are_left_alone() {
+    let mut random = Random::new();
+    let mut writer = CaptureWriter::new();
+    for (client, (_, first_segment)) in (20_000..22_000).zip(PROTOCOLS.iter().cycle()) {
+        send(&mut writer, client, &[&first_segment(&mut random)], 0);
+    }
+    let capture = pcap(&with_first_bytes_apart(&frames_in(&writer.finish()), 4));
+    assert_eq!(of_both_hosts("foreign-prefixes", &capture).verdict, Verdict::NoKafka);
+    assert_eq!(
+        tshark().run(&["-r", &tshark().write("foreign-prefixes.pcap", &capture), "-Ykraft"]),
+        ""
+    );
+}
+
+#[test]
+fn a_registered_listener_is_read_like_a_listed_port() {
+    let capture = recording("lone-size-prefix");
+    assert_eq!(only_alarm(&of_both_hosts("registered", &capture)).rule, "access_denied");
+
+    // Only a known server makes the plugin accept four bytes.
+    let file = tshark().write("registered.pcap", &capture);
+    let protocols = tshark().run(&[
+        "-r",
+        &file,
+        "-Ytcp.dstport == 35239 and kraft.request",
+        "-Tfields",
+        "-etcp.segment.count",
+    ]);
+    assert_eq!(protocols.lines().next(), Some("2"));
+}
+
+#[test]
+fn a_rejected_certificate_is_reported_on_any_port_with_and_without_keys() {
+    for port in [443, 7777, 9090, 9092] {
+        let with_keys = with_ports_mapped(&recording("client-certificate-usage"), |own| {
+            if own == 9090 { port } else { own }
+        });
+        let without_keys = SecretsCapture::parse(&with_keys).without_secrets();
+        for capture in [with_keys, without_keys] {
+            let file = tshark().write("rejected-certificate.pcapng", &capture);
+            let offline = kraft::report(&file).expect("the capture should be readable");
+            for report in [offline, read(&["-r", &file, "-z", "kraft,json"])] {
+                let entries = [&report.problems[..], &report.warnings, &report.notes].concat();
+                assert!(
+                    cause_of(&entries[0]).ends_with(&format!(":{port} rejects the certificate of 10.82.0.12")),
+                    "{report}"
+                );
+                assert!(entries[0].text.contains("failed 11 times"), "{report}");
+            }
+        }
+    }
+}
