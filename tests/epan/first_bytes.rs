@@ -7,7 +7,7 @@ use kraft_testing::frames::{frames_in, pcap};
 use kraft_testing::produce;
 use kraft_testing::protocols::PROTOCOLS;
 use kraft_testing::random::Random;
-use kraft_testing::recordings::{cause_of, only_alarm, recording};
+use kraft_testing::recordings::{only_alarm, recording};
 use kraft_testing::secrets_capture::SecretsCapture;
 use kraft_testing::tls_twin::{TlsTwin, TwinOptions};
 
@@ -130,10 +130,14 @@ fn a_rejected_certificate_is_reported_on_any_port_with_and_without_keys() {
             for report in [offline, read(&["-r", &file, "-z", "kraft,json"])] {
                 let entries = [&report.problems[..], &report.warnings, &report.notes].concat();
                 assert!(
-                    cause_of(&entries[0]).ends_with(&format!(":{port} rejects the certificate of 10.82.0.12")),
+                    entries[0]
+                        .headline()
+                        .ends_with(&format!(":{port} rejects the certificate of 10.82.0.12")),
                     "{report}"
                 );
-                assert!(entries[0].text.contains("failed 11 times"), "{report}");
+                // On a port of Wireshark's TLS dissector, the plugin may give the cause without a count.
+                let is_uncounted = port == 443 && entries[0].cause.is_none();
+                assert!(is_uncounted || entries[0].text.contains("failed 11 times"), "{report}");
             }
         }
     }

@@ -1,11 +1,12 @@
 //! Tests messages whose version is newer than the schema. The tests of secrets also send each of their messages like that.
 
-use kraft::{Reader, Record, Verdict};
+use kraft::{NotReadReason, Reader, Record, Verdict};
 use kraft_protocol::schema::messages::{FETCH_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST};
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::bundled;
 use kraft_testing::frames::{frames, pcap};
 use kraft_testing::newer::VersionedCapture;
+use kraft_testing::recordings::alarms;
 use kraft_testing::secret_places;
 use kraft_testing::wire::with_size_prefix;
 
@@ -64,7 +65,17 @@ fn records_keep_their_topics_and_offsets() {
     let capture = VersionedCapture::new(frames);
     for request in [&PRODUCE_REQUEST, &FETCH_REQUEST, &METADATA_REQUEST] {
         let raised = capture.raised(request.key, 1);
-        assert_eq!(of_both_hosts("newer", &raised).verdict, Verdict::Incomplete);
+        let report = of_both_hosts("newer", &raised);
+        assert_eq!(
+            Vec::from_iter(report.not_read.iter().map(|part| part.reason)),
+            [NotReadReason::Undecoded]
+        );
+        // The original capture has this warning.
+        assert!(
+            alarms(&report).all(|entry| entry.rule == "reads_uncommitted"),
+            "{report}"
+        );
+        assert_ne!(report.verdict, Verdict::Ok);
 
         let mut records = records_in(&raised);
         let layout = records
@@ -75,6 +86,12 @@ fn records_keep_their_topics_and_offsets() {
             layout,
             (request.key != METADATA_REQUEST.key).then_some(request.versions.last)
         );
+        // Nothing but the names of topics is learned from such Metadata, so the id of a broker may be unknown.
+        if request.key == METADATA_REQUEST.key {
+            for (record, original) in records.iter_mut().zip(&expected) {
+                record.broker = record.broker.or(original.broker);
+            }
+        }
         assert!(records == expected, "{}", request.name());
     }
 }

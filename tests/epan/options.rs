@@ -388,6 +388,15 @@ fn the_expert_column_has_the_highest_severity_of_a_message() {
     assert_eq!(printed.lines().nth(12).map(str::trim), Some("Error"));
 }
 
+#[test]
+fn a_note_does_not_replace_a_warning_of_tcp_in_the_expert_column() {
+    let capture = kraft_testing::recordings::read_capture("captures/verdicts/expert-column.pcap.zst");
+    let file = tshark().write("expert-column.pcap", &capture);
+    let arguments = ["-r", &file, "-o", r#"gui.column.format:"Expert","%a""#];
+    let (printed, _) = tshark().output_under(&["env"], &arguments);
+    assert_eq!(printed.lines().nth(107).map(str::trim), Some("Warning"));
+}
+
 /// Records are only decoded if something needs them, so each way to ask for their faults has to be recognized.
 #[test]
 #[ignore = "slow"]

@@ -18,7 +18,6 @@ fn each_record_counts_once() {
         ("sidecar-plain", 100, 100),
         ("sidecar-plain-at-broker", 100, 100),
         ("sidecar-high-port", 100, 100),
-        ("sidecar-midstream", 67, 66),
     ] {
         let report = of_both_hosts(name, &recording(name));
         assert_eq!(
@@ -32,6 +31,32 @@ fn each_record_counts_once() {
         );
         assert_eq!(report.notes, [], "{name}");
     }
+}
+
+/// Nothing tells the server of the first request until its response, so only a second pass knows it.
+#[test]
+fn without_the_handshake_one_pass_differs_only_in_the_server_of_the_first_request() {
+    let file = tshark().write("sidecar-midstream.pcap", &recording("sidecar-midstream"));
+    let offline = kraft::report(&file).expect("the capture should be readable");
+    let [mut one_pass, mut two_passes] =
+        ["-n", "-2"].map(|passes| super::report::read(&[passes, "-r", &file, "-z", "kraft,json"]));
+    assert_eq!(one_pass.to_string(), offline.to_string());
+    assert_eq!(
+        (
+            offline.verdict,
+            offline.capture.records_produced,
+            offline.capture.records_consumed
+        ),
+        (Verdict::Ok, Some(67), 66)
+    );
+    assert_eq!(offline.notes, []);
+
+    let requests = [&mut one_pass, &mut two_passes].map(|report| {
+        let servers = report.tables.remove("servers").unwrap_or_default();
+        Vec::from_iter(servers.iter().map(|row| row["requests"].to_string())).join(" + ")
+    });
+    assert_eq!(requests, ["1 + 133", "134"]);
+    assert_eq!(one_pass, two_passes);
 }
 
 #[test]

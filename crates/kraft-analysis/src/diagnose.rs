@@ -48,7 +48,17 @@ impl Analysis {
             None => {}
         }
         self.check_encoding(&decoded, &mut pending);
+        self.finish_latency_windows();
         decoded.record_exchange(pending, &mut self.state);
+    }
+
+    /// Judges the windows of latency that are over. Only a report needs the result.
+    fn finish_latency_windows(&mut self) {
+        let state = &mut self.state;
+        while let Some(window) = state.latency.windows.take_due(state.now) {
+            let is_held_up = self.engine.depth.prepares_report() && checks::is_held_up(&window, state);
+            state.latency.windows.finish(window, is_held_up);
+        }
     }
 
     /// Processes the message in a PDU, and the one inside it if it is an Envelope.

@@ -132,20 +132,15 @@ pub(crate) fn on_dns_response(
     engine: &mut Engine,
 ) -> Option<UnresolvedBroker> {
     let names = &state.names;
+    let [resolver, querier] = hosts;
     if response.kind == DnsKind::Resolved {
-        let is_same_name = |name| names.equals(name, &response.name);
-        if let Some(cleared) = state
-            .clients
-            .encrypted
-            .record_resolved(&response.name, at.time, is_same_name)
-        {
+        if let Some(cleared) = state.clients.encrypted.record_resolved(response, querier, at.time) {
             let server = Endpoint::host_only(cleared.name);
             on_name_resolved(&mut recorder(cleared.client_host, server, at, state, engine));
         }
         return None;
     }
 
-    let [resolver, querier] = hosts;
     let find_suspect = |clients: &EncryptedClients| {
         // A resolver on the same machine is queried from a loopback address, which says nothing about the client.
         let querying_host = if querier.is_loopback() {
@@ -162,7 +157,7 @@ pub(crate) fn on_dns_response(
     let lookup = state
         .clients
         .encrypted
-        .record_nxdomain(&response.name, at.time, find_suspect);
+        .record_nxdomain(response, querier, at.time, find_suspect);
     let suspect = lookup.suspect?;
     Some(UnresolvedBroker {
         event: NetworkEvent::UnknownHost {

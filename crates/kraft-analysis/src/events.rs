@@ -140,6 +140,7 @@ fn on_tcp_event(
     let client = context.client;
     let server = context.server;
     let awaits_response = context.is_unanswered() || context.pending_request().is_some();
+    state.record_tcp_event(client.host, server, at);
     match (event, id) {
         (TcpEvent::Accepted, _) => {
             state.endpoints.servers.record_accept(server, at, &state.names);

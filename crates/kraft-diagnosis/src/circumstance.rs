@@ -54,6 +54,8 @@ circumstances! {
 
     /// A broker was restarted after a controlled shutdown.
     PlannedRestart, "planned_restart", Note;
+    /// The server was shutting down.
+    Shutdown, "shutdown", Note;
     /// The cluster was started for the first time.
     FirstStart, "first_start", Note;
     /// The capture lacks packets that may show a success.

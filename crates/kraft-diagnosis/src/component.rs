@@ -29,7 +29,7 @@ pub enum ComponentKind {
     Client,
 }
 
-/// Something that works or does not.
+/// Something that works or does not. No variant has a bare `node.id`, which each cluster may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Component {
     /// The controller quorum of a cluster.
@@ -73,8 +73,9 @@ impl Component {
     /// The `node.id` of a broker, a node or a replica.
     pub const fn node_id(self) -> Option<i32> {
         match self {
-            Component::Broker(node) | Component::Node(node) => Some(node.id),
-            Component::Reader(ReaderId::Replica(id), _) => Some(id),
+            Component::Broker(node) | Component::Node(node) | Component::Reader(ReaderId::Replica(node), _) => {
+                Some(node.id)
+            }
             _ => None,
         }
     }
@@ -185,7 +186,7 @@ impl From<ReaderId> for Argument {
     fn from(reader: ReaderId) -> Argument {
         match reader {
             ReaderId::Consumer(client) => client.into(),
-            ReaderId::Replica(id) => say!("node {id}", id).into(),
+            ReaderId::Replica(NodeId { id, .. }) => say!("node {id}", id).into(),
             ReaderId::ShareGroup(group) => group.into(),
         }
     }

@@ -138,11 +138,11 @@ impl Engine {
         concurrent.map(|cause| cause.id).collect()
     }
 
-    /// Whether the success of any topic or partition could end an episode of a component.
+    /// Whether the success of any topic, partition or resource could end an episode of a component.
     pub(crate) fn has_open_target(&self, component: Component) -> bool {
         let episodes = self.open.of(component).iter().rev();
         episodes
-            .take_while(|episode| matches!(episode.failure.detail, Detail::Target(_)))
+            .take_while(|episode| matches!(episode.failure.detail, Detail::Resource(_) | Detail::Target(_)))
             .any(|episode| episode.failure.persistence() != Persistence::Damage)
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::hash::Hash;
 
 use kraft_net::CaptureClock;
-use kraft_protocol::util::{Endpoint, FindingId, Name, NameTable, PduRef, TimeDelta, Timestamp};
+use kraft_protocol::util::{Endpoint, FindingId, FrameRef, Name, NameTable, PduRef, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::{
     EPISODE_GAP, MANY_BLIPS, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, QUIET, REPEATED, SAME_EVENT, STALE,
@@ -69,7 +69,9 @@ pub(crate) enum Detail {
     Key(Name),
     /// A partition while its topic has this id.
     TopicId([u8; 16]),
-    /// The requests for a topic or a partition. This must sort last.
+    /// The admin requests for a config resource or a group, by the hash of its type and name.
+    Resource(u64),
+    /// The requests for a topic or a partition. This and `Resource` must sort last.
     Target(TopicPartition),
 }
 
@@ -100,6 +102,10 @@ pub struct Failure {
     pub(crate) peak: TimeDelta,
     /// The client, server, partition and error code of the latest failure.
     pub attributes: Attributes,
+    /// The cluster of the server whose message or event shows the latest failure, if that is known.
+    pub(crate) seen_in: Option<ClusterKey>,
+    /// The cluster that was last seen on the hosts around that server at the time, if its id was known.
+    pub(crate) seen_beside: Option<ClusterKey>,
     /// The step of joining that fails, in case the component is a node.
     pub(crate) step: Option<JoinStep>,
     /// For a connection that fails, how it ends: `refused`.
@@ -112,6 +118,8 @@ pub struct Failure {
     pub first: Location,
     /// The latest evidence of the failure.
     pub last: Location,
+    /// The end of a failure that announces its length, as a throttle does. `Timestamp::MIN` for others.
+    pub(crate) announced_end: Timestamp,
     /// The packets that show a state. Without any, `first` and `last` are cited.
     pub citations: Vec<Citation>,
     /// The number of failed attempts.
@@ -148,12 +156,15 @@ impl Failure {
             words: None,
             peak: TimeDelta::ZERO,
             attributes: Attributes::default(),
+            seen_in: None,
+            seen_beside: None,
             step: symptom.step,
             outcome: None,
             max_gap: EPISODE_GAP,
             max_pause: EPISODE_GAP,
             first: at,
             last: at,
+            announced_end: Timestamp::MIN,
             citations: Vec::new(),
             attempts: 1,
             persistence: Persistence::Transient,
@@ -462,6 +473,7 @@ impl Failure {
     fn after(mut self, earlier: &Failure) -> Failure {
         self.first = std::cmp::min_by_key(earlier.first, self.first, |first| first.at.frame);
         self.last = std::cmp::max_by_key(earlier.last, self.last, |last| last.at.frame);
+        self.announced_end = self.announced_end.max(earlier.announced_end);
         self.outcome = self.outcome.or(earlier.outcome);
         if let (Some(repeat), Some(earlier)) = (&mut self.repeat, &earlier.repeat) {
             repeat.intersect(earlier);
@@ -493,7 +505,7 @@ impl Failure {
         let end = match self.persistence() {
             Persistence::Held => now,
             Persistence::Transient | Persistence::Snapshot | Persistence::Final | Persistence::Damage => {
-                self.last.at.time
+                self.last.at.time.max(self.announced_end)
             }
         };
         clock.observed_time(self.first.at.time, end).max(TimeDelta::ZERO)
@@ -508,9 +520,11 @@ impl Failure {
         Senders::Nodes(cluster.unwrap_or_else(|| state.unknown_cluster()))
     }
 
-    /// The time from the start of the failure to its latest evidence.
+    /// The time from the start of the failure to its latest evidence, or to its announced end.
     pub(crate) fn period(&self) -> Period {
-        Period::between(self.first.at, self.last.at)
+        let mut period = Period::between(self.first.at, self.last.at);
+        period.last.time = period.last.time.max(self.announced_end);
+        period
     }
 
     /// Whether the failure holds between its attempts and beyond them, as a state, an outage, slowness or a loop does.
@@ -664,6 +678,29 @@ impl Episode {
     /// The cluster of the latest failure, if it involves a node or a host.
     pub(crate) fn cluster(&self, state: &State) -> Option<ClusterKey> {
         self.failure.attributes.cluster_of(self.component, state)
+    }
+
+    /// The frame at which the episode is judged: the [end of its cluster](State::end_of). Only call this at the end of the
+    /// capture.
+    pub(crate) fn judged_at(&self, state: &State) -> FrameRef {
+        let end = self.cluster_at_its_time(state).map(|cluster| state.end_of(cluster));
+        // A later failure shows that somebody still looks for the cluster.
+        end.filter(|end| end.frame >= self.failure.last.at.frame)
+            .unwrap_or(state.latest_frame())
+    }
+
+    /// Like [`cluster`](Self::cluster), but does not give one that has only later run on the same hosts. Only call this at the
+    /// end of the capture.
+    pub(crate) fn cluster_at_its_time(&self, state: &State) -> Option<ClusterKey> {
+        let failure = &self.failure;
+        let is_of_unknown_server = self
+            .server()
+            .is_some_and(|server| state.known_cluster_at(server).is_none());
+        let was_running = |cluster: &ClusterKey| state.end_of(*cluster).frame >= failure.last.at.frame;
+        let beside = failure
+            .seen_beside
+            .filter(|cluster| is_of_unknown_server && was_running(cluster));
+        failure.seen_in.or(beside).or_else(|| self.cluster(state))
     }
 
     /// The place where the component worked again. `None` if the episode is open, or if no further attempt was made.
@@ -893,6 +930,9 @@ impl Episode {
 
     /// Adds the periods of the `next` episode, which has just ended, to those of this sum.
     fn add_parts_of(&mut self, next: &Episode, length: TimeDelta, recovery: Option<Location>) {
+        if next.is_flapping {
+            return self.forget_parts();
+        }
         if next.parts.is_empty() {
             return self.add_part(next, length, recovery);
         }

@@ -37,7 +37,9 @@ impl<'a> Finalizer<'a> {
         self.release_unconfirmed();
         let open: Vec<_> = self.engine.open.iter().cloned().collect();
         for episode in open {
-            let length = episode.failure.length(self.state.now, &self.state.capture.clock);
+            let length = episode
+                .failure
+                .length(episode.judged_at(self.state).time, &self.state.capture.clock);
             self.engine.close_past(&episode, length);
         }
         self.engine

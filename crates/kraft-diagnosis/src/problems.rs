@@ -68,7 +68,7 @@ impl JudgedEpisode {
         let lasts = self.episode.failure.is_continuous() || self.is_outage();
         if lasts && !self.is_over && self.status <= Status::Warning {
             self.period
-                .join(Period::between(self.period.first, state.latest_frame()))
+                .join(Period::between(self.period.first, self.episode.judged_at(state)))
         } else {
             self.period
         }
@@ -335,7 +335,8 @@ impl<'a> JudgedCapture<'a> {
         let open = self.engine.open.get(episode.component, &episode.failure);
         let past = self.engine.past.get(episode.component, &episode.failure);
         let has_worked = self.engine.has_worked(episode.component);
-        judge(open, past, has_worked, self.state.now, &self.state.capture.clock)
+        let now = open.or(past)?.judged_at(self.state).time;
+        judge(open, past, has_worked, now, &self.state.capture.clock)
     }
 
     /// Adds the problems of all episodes with the key of `episode`.
@@ -430,7 +431,8 @@ impl<'a> JudgedCapture<'a> {
     /// Judges episodes that have ended, as if no other had followed. Returns `None` for an open one.
     fn judge_past(&self, past: &Rc<Episode>) -> Option<Judgment> {
         let has_worked = self.engine.has_worked(past.component);
-        let judgment = judge(None, Some(past), has_worked, self.state.now, &self.state.capture.clock)?;
+        let now = past.judged_at(self.state).time;
+        let judgment = judge(None, Some(past), has_worked, now, &self.state.capture.clock)?;
         Some(Judgment {
             is_ongoing: false,
             ..judgment
@@ -462,7 +464,8 @@ impl<'a> JudgedCapture<'a> {
         } else {
             judgment.status != Status::Resolved
         };
-        if judgment.is_ongoing && goes_on {
+        let has_cluster_ended = self.state.now - episode.judged_at(self.state).time > STALE;
+        if judgment.is_ongoing && goes_on && !has_cluster_ended {
             EntryState::Ongoing
         } else if episode.recovered_at().is_some() {
             EntryState::Ended
@@ -489,10 +492,13 @@ impl<'a> JudgedCapture<'a> {
         let lacks_causes = episode.causes.len() == MAX_CAUSES
             || (self.engine.log.evictions > 0 && episode.causes.iter().any(|id| self.engine.log.get(*id).is_none()));
         let mut period = episode.extent();
+        if episode.failure.announced_end > self.state.now {
+            period = Period::between(period.first, self.state.latest_frame());
+        }
         let is_held = episode.failure.persistence() == Persistence::Held
             || (episode.failure.symptom.is_state && episode.failure.symptom.blame == Blame::Outage);
         if is_held && judgment.is_ongoing && episode.recovered_at().is_none() {
-            period = Period::between(period.first, self.state.latest_frame());
+            period = Period::between(period.first, episode.judged_at(self.state));
         }
         // A finding that holds without being repeated, such as a wrong setting, has no `symptom`, and does not expire.
         let is_long_ago = symptom.is_some() && self.state.now - episode.failure.last.at.time > MAX_NORMAL_WAIT;

@@ -9,8 +9,8 @@
 use std::rc::Rc;
 
 use kraft_protocol::util::FindingId;
-use kraft_state::State;
 use kraft_state::thresholds::MIN_OUTAGE_TIME;
+use kraft_state::{ClusterKey, State};
 use smallvec::SmallVec;
 
 use super::component::Component;
@@ -180,8 +180,14 @@ impl FailureSink for Recorder<'_> {
         self.engine
     }
 
-    fn failure(&mut self, component: Component, failure: Failure) -> OpenEpisode<'_> {
+    fn failure(&mut self, component: Component, mut failure: Failure) -> OpenEpisode<'_> {
         self.engine.evict_at_limit(self.state);
+        if let Some(server) = self.origin.attributes.server {
+            let state = self.state;
+            let has_id = |cluster: &ClusterKey| state.known_cluster_id(state.cluster_name(*cluster)).is_some();
+            failure.seen_in = state.known_cluster_at(server);
+            failure.seen_beside = Some(state.cluster_at(server)).filter(has_id);
+        }
         // The frame of an event may have no PDU by which a display filter could select it.
         if self.origin.event.is_some() {
             self.engine.mark_evidence(self.origin.location.at.frame);

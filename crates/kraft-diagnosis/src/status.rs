@@ -134,6 +134,7 @@ pub(crate) fn judge(
             episode: Rc::clone(total),
             length: past.longest,
             is_ongoing: at_end.is_some()
+                || total.failure.announced_end > now
                 || (keeps_recurring(total, now) && !has_faded(&total.failure, has_worked, now)),
         })
     });

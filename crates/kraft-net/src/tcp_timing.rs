@@ -15,6 +15,8 @@ use super::tcp_tracker::SeqAnalysis;
 
 /// A host reacts to an ACK within this time.
 const REACTION_TIME: TimeDelta = TimeDelta::from_millis(2);
+/// A shorter wait for an ACK costs little.
+const LONG_ACK_WAIT: TimeDelta = TimeDelta::from_millis(5);
 /// The maximum number of stalls that are stored until the next response. Later ones extend the last.
 const MAX_STALLS: usize = 64;
 
@@ -73,9 +75,9 @@ impl StallFrames {
         self.0.iter().filter(move |(own, _)| *own == cause).map(|(_, at)| *at)
     }
 
-    /// Moves the frames of a connection here. Its `client` becomes side A, and the window of its server is left out.
-    pub fn take_from(&mut self, connection: &mut StallFrames, client: Side) {
-        for (cause, at) in std::mem::take(&mut connection.0) {
+    /// Adds the frames of a connection. Its `client` becomes side A, and the window of its server is left out.
+    pub fn add_from(&mut self, connection: &StallFrames, client: Side) {
+        for &(cause, at) in &connection.0 {
             match cause {
                 StallCause::Loss => self.add(cause, at),
                 StallCause::ZeroWindow(side) if side == client => self.add(StallCause::ZeroWindow(Side::A), at),
@@ -90,7 +92,7 @@ impl StallFrames {
     }
 
     /// The segments in which the client advertises a zero window. Only valid for frames that were collected with
-    /// `take_from`, which makes the client side A.
+    /// `add_from`, which makes the client side A.
     pub fn zero_windows(&self) -> impl Iterator<Item = FrameRef> {
         self.of(StallCause::ZeroWindow(Side::A))
     }
@@ -122,8 +124,12 @@ pub struct SegmentStats {
     pub small_segments: u32,
     /// How many of `small_segments` were sent before the previous small segment was acknowledged.
     pub small_before_ack: u32,
-    /// How many of `small_segments` were sent right after that ACK, as with Nagle's algorithm.
+    /// How many of `small_segments` were sent right after a long wait for that ACK, as with Nagle's algorithm.
     pub small_right_after_ack: u32,
+    /// How many of those did not follow any data of the receiver, and so cannot have waited for a response.
+    pub small_after_empty_ack: u32,
+    /// The sum of the waits of `small_right_after_ack`.
+    pub small_ack_wait: TimeDelta,
     /// The largest window that the receiver has advertised.
     pub max_window: ReceiveWindow,
 }
@@ -138,6 +144,8 @@ impl AddAssign for SegmentStats {
         self.small_segments = self.small_segments.saturating_add(other.small_segments);
         self.small_before_ack = self.small_before_ack.saturating_add(other.small_before_ack);
         self.small_right_after_ack = self.small_right_after_ack.saturating_add(other.small_right_after_ack);
+        self.small_after_empty_ack = self.small_after_empty_ack.saturating_add(other.small_after_empty_ack);
+        self.small_ack_wait = self.small_ack_wait + other.small_ack_wait;
         if other.max_window.unscaled > self.max_window.unscaled {
             self.max_window = other.max_window;
         }
@@ -207,6 +215,7 @@ impl TcpTiming {
             half.last_ack_at = now;
         }
         if let Some(small) = &mut half.last_small {
+            small.has_response |= segment.header.length > 0;
             if small.acked_at.is_none() && seq_distance(ack, small.end) >= 0 {
                 small.acked_at = Some(now);
             }
@@ -313,7 +322,10 @@ impl TcpTiming {
 struct SmallSegment {
     /// The sequence number after the last byte.
     end: u32,
+    sent_at: Timestamp,
     acked_at: Option<Timestamp>,
+    /// Whether the receiver has sent data since.
+    has_response: bool,
 }
 
 /// The timing of one direction of a connection.
@@ -359,7 +371,9 @@ impl SenderTiming {
         }
         let segment = SmallSegment {
             end: range.end,
+            sent_at: now,
             acked_at: None,
+            has_response: false,
         };
         let Some(previous) = self.last_small.replace(segment) else {
             return;
@@ -373,7 +387,14 @@ impl SenderTiming {
         match after_ack {
             Some(delay) if delay > tolerance => {}
             Some(delay) if delay + tolerance >= TimeDelta::ZERO => {
-                stats.small_right_after_ack = stats.small_right_after_ack.saturating_add(1);
+                let wait = now - previous.sent_at;
+                if wait >= LONG_ACK_WAIT {
+                    stats.small_right_after_ack = stats.small_right_after_ack.saturating_add(1);
+                    stats.small_after_empty_ack = stats
+                        .small_after_empty_ack
+                        .saturating_add(u32::from(!previous.has_response));
+                    stats.small_ack_wait = stats.small_ack_wait + wait;
+                }
             }
             _ => stats.small_before_ack = stats.small_before_ack.saturating_add(1),
         }

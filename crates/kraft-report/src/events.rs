@@ -15,7 +15,7 @@ use kraft_protocol::util::{Cache, FindingId, FrameRef, OrderBy, PduId, Redactabl
 use kraft_state::facts::redirects::REDIRECTS;
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::STALE;
-use kraft_state::{BrokerChange, Change, ChangeId, MAX_CLUSTER_CHANGES, Occurrences, RecordedChange, State};
+use kraft_state::{BrokerChange, Change, ChangeId, MAX_CLUSTER_CHANGES, NodeId, Occurrences, RecordedChange, State};
 use smallvec::{SmallVec, smallvec};
 
 use super::cell::{Cell, ColumnType};
@@ -331,9 +331,9 @@ pub(crate) struct EventLog {
     /// The events that were already counted for the current PDU. A finding counts once per PDU, even if all its
     /// partitions have that finding.
     counted_in_pdu: HashSet<EventKey>,
-    /// The brokers that a record has fenced, by id. After a controlled shutdown, the broker is fenced a second time
+    /// The brokers that a record has fenced. After a controlled shutdown, the broker is fenced a second time
     /// when its session expires.
-    fenced_brokers: Cache<i32, Component, MAX_EVENTS>,
+    fenced_brokers: Cache<NodeId, (), MAX_EVENTS>,
     last_serial: u64,
 }
 
@@ -349,7 +349,8 @@ impl EventLog {
         self.counted_in_pdu.clear();
         for (id, change) in analysis.state().timeline.changes.caused_by(pdu.id) {
             if let Some(broker) = unfenced_broker(change) {
-                self.fenced_brokers.remove(&broker);
+                self.fenced_brokers
+                    .remove(&analysis.state().cluster_at(pdu.server).node(broker));
             }
             if let Change::RegistrationRejected { .. } = change {
                 rejection_reason = findings.iter().find(|finding| finding.is_reason());
@@ -486,9 +487,9 @@ impl EventLog {
 
     /// Records that a broker is fenced. Returns whether it was already.
     fn record_fencing(&mut self, broker: Component) -> bool {
-        let Some(id) = broker.node_id() else { return false };
-        let was_fenced = self.fenced_brokers.get(&id) == Some(&broker);
-        self.fenced_brokers.insert(id, broker);
+        let Some(node) = broker.node() else { return false };
+        let was_fenced = self.fenced_brokers.get(&node).is_some();
+        self.fenced_brokers.insert(node, ());
         was_fenced
     }
 

@@ -72,7 +72,7 @@ pub(crate) fn of_component(
             .zip(of_server(server, names))
             .map(|(client, server)| format!("{client} and {server}")),
         Component::Broker(NodeId { id, .. }) => Some(or_evidence(format!("kraft.broker_id == {id}"))),
-        Component::Node(NodeId { id, .. }) | Component::Reader(ReaderId::Replica(id), _) => {
+        Component::Node(NodeId { id, .. }) | Component::Reader(ReaderId::Replica(NodeId { id, .. }), _) => {
             Some(or_evidence(of_replica(id)))
         }
         Component::Quorum(_) => Some(or_evidence(of_elections())),

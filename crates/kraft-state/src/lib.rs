@@ -47,6 +47,7 @@ pub use capture::coverage::{
 pub use capture::gaps::Senders;
 pub use client::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName, is_like_broker};
 pub use client::{Client, Membership};
+pub use cluster::activity::ClusterActivity;
 pub use cluster::broker::{
     AcceptedRegistration, Broker, BrokerStatus, LastHeartbeat, PlannedRestart, ProcessId, RegistrationAttempt,
     Unfencing,
@@ -56,7 +57,7 @@ pub use cluster::key::{ClusterKey, NodeId};
 pub use cluster::life_cycle::LifeCycleSteps;
 pub use cluster::process::{BrokerProcess, MAX_PROCESSES, Stage};
 pub use cluster::quorum::{
-    ControllerRegistrations, Leader, LeaderUpdate, LeaderlessPeriod, NodeState, Quorum, QuorumRole, Quorums,
+    Attempts, ControllerRegistrations, Leader, LeaderUpdate, LeaderlessPeriod, NodeState, Quorum, QuorumRole, Quorums,
     Resignation, SnapshotFetch,
 };
 pub use cluster::quorum_node::{QuorumNode, QuorumNodeId};
@@ -99,13 +100,14 @@ pub use latency::patterns::{ClientPatterns, CommitPattern, ProducePattern};
 pub(crate) use latency::tracker::MessageTimes;
 pub use latency::tracker::Timing;
 pub use latency::update_latency;
+pub use latency::windows::ClientSums;
 pub use occurrences::{Occurrences, RepeatedOffset};
 pub use partition::appends::RequestAppends;
 pub use partition::producer_account::{Duplicates, ProducerAccount};
 pub use partition::reader_account::{ReaderAccount, ReaderChange, ReaderId, ReaderKey, Rewind};
 pub use partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange, ShrunkIsr};
 pub use partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
-pub use partition::{ConsumedPartition, LastFetch, ProducedPartition, RecordDefect, update_accounts};
+pub use partition::{ConsumedPartition, LastFetch, Logs, ProducedPartition, RecordDefect, Truncation, update_accounts};
 pub use timeline::changes::{BrokerChange, Change, ChangeId, ElectionRound, GroupChange};
 pub use timeline::cluster_changes::{Author, MAX_CLUSTER_CHANGES, MAX_LISTED, RecordedChange};
 pub use update::{apply_identity, apply_message};
@@ -187,7 +189,8 @@ impl State {
                 self.clients.evicted()
                     + self.latency.breakdowns.evictions()
                     + self.latency.encrypted.evictions()
-                    + self.latency.patterns.evictions(),
+                    + self.latency.patterns.evictions()
+                    + self.latency.windows.periods.evictions(),
             ),
             ("groups or their members", self.groups.evicted()),
             ("topics or partitions", self.partitions.evicted() + fetch_offsets),
@@ -204,6 +207,8 @@ impl State {
 pub enum Transition {
     /// A broker, given by its cluster and id, has gone on in its life cycle.
     Broker(NodeId, LifeCycleSteps),
+    /// A node has repeated an attempt to get the metadata log, or has made progress after several attempts.
+    Attempts(NodeId),
     /// The leader or the ISR of a partition has changed.
     Partition(PartitionChange),
     /// The account of a reader has changed.

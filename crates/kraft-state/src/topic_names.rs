@@ -62,6 +62,7 @@ fn merge_partitions(state: &mut State) {
     all.produced.merge_keys(of_client, ProducedPartition::merge);
     all.producer_accounts.merge_keys(of_client, ProducerAccount::merge);
     all.reader_accounts.merge_keys(of_reader, ReaderAccount::merge);
+    all.acknowledged.merge_keys(|target| target.named(names), |_, _| {});
     all.truncations.merge_keys(|target| target.named(names), |_, _| {});
     all.consumed_topics.merge_keys(of_topic, |(), ()| {});
     all.log_ends.name_topics(names);

@@ -178,7 +178,7 @@ fn on_alter_partition_response(facts: &Facts, response: AlterPartitionResponse, 
         return;
     }
     state.host_facts_mut(facts.server.host).knows_replicas = true;
-    let report = IsrReport::new(IsrSource::AlterPartition, facts, state.host_facts(facts.server.host));
+    let report = IsrReport::new(IsrSource::AlterPartition, facts, state);
     for update in IsrUpdate::from_alter_partition(response) {
         let change = state.partitions.replicas.apply_change(update, report, &state.names);
         state.record_partition_change(change, facts.pdu_ref());

@@ -177,11 +177,31 @@ kraft_set_origin(proto_item *item, tvbuff_t *tvb, guint32 start, guint32 length)
 
 /* --- Expert items --- */
 
+/* The severity in the Expert column, or 0 if it is empty or not shown. */
+static guint32
+shown_severity(packet_info *pinfo)
+{
+    const char *shown = pinfo->cinfo ? col_get_text(pinfo->cinfo, COL_EXPERT) : NULL;
+
+    return shown ? str_to_val(shown, expert_severity_vals, 0) : 0;
+}
+
+/* epan shows the severity of the last expert item in the column. This restores an earlier one that is higher. */
+static void
+keep_severity(packet_info *pinfo, guint32 earlier)
+{
+    if (earlier > 0 && earlier > shown_severity(pinfo))
+        col_add_str(pinfo->cinfo, COL_EXPERT, try_val_to_str(earlier, expert_severity_vals));
+}
+
 /* Adds an expert item below an item, which may be NULL. */
 void
 kraft_add_expert(packet_info *pinfo, proto_item *item, expert_field *expert, const char *text)
 {
+    const guint32 earlier = shown_severity(pinfo);
+
     GUARDED(expert_add_info_format(pinfo, item, expert, "%s", text));
+    keep_severity(pinfo, earlier);
 }
 
 /* Adds an expert item for bytes that have no item. */
@@ -189,14 +209,20 @@ void
 kraft_add_expert_at(proto_tree *tree, packet_info *pinfo, expert_field *expert, tvbuff_t *tvb, int start, int length,
     const char *text)
 {
+    const guint32 earlier = shown_severity(pinfo);
+
     GUARDED(proto_tree_add_expert_format(tree, pinfo, expert, tvb, start, length, "%s", text));
+    keep_severity(pinfo, earlier);
 }
 
 /* Adds an expert item of which only the severity is needed. */
 void
 kraft_add_severity(packet_info *pinfo, expert_field *expert)
 {
+    const guint32 earlier = shown_severity(pinfo);
+
     GUARDED(expert_add_info(pinfo, NULL, expert));
+    keep_severity(pinfo, earlier);
 }
 
 /* --- Buffers --- */

@@ -284,7 +284,8 @@ heuristic_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 
     if (!is_lone_size_prefix(tvb, pinfo) && !is_recognized(tvb, pinfo, &caller))
         return FALSE;
-    kraft_start_reading_tls_records(pinfo);
+    if (caller.layer == KRAFT_FROM_TLS)
+        kraft_start_reading_tls_records(pinfo);
     if (app_handle)
         *app_handle = kraft_tls_handle;
     dissect_tls(tvb, pinfo, tree, data);

@@ -25,6 +25,12 @@ static OF_ATTEMPTS: [&Rule; 7] = [
 
 /// Judges the failures that were not repeated.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+    // A broker may come back at another address. Its clients take a moment to learn that.
+    out.resolve(&[&CANNOT_CONNECT], |episode, state| {
+        let moved_at = episode.server().and_then(|server| state.move_of_broker_at(server));
+        moved_at.is_some_and(|time| episode.failure.last.at.time - time < MIN_SUSTAINED_TIME)
+    });
+
     let last_served = last_served(state);
     let has_served_since = |episode: &Episode| {
         // An episode without a server is about error responses from the cluster as a whole. `has_moved_on` checks that
@@ -84,7 +90,10 @@ fn has_stayed_down(episode: &Episode, state: &State) -> bool {
     let Some(address) = episode.server() else { return false };
     let server = state.endpoints.servers.get(address);
     let failures = episode.failure.seen();
-    let down_for = state.silence_since(failures.first.time);
+    let down_for = state
+        .capture
+        .clock
+        .observed_time(failures.first.time, episode.judged_at(state).time);
     if !server.is_broker
         || server.accepted_frame > failures.last.frame
         || failures.duration() < MIN_SUSTAINED_TIME

@@ -267,6 +267,14 @@ impl<'a> EventContext<'a> {
         self.state.path_facts(self.client.host, self.server)
     }
 
+    /// Whether another controller of the server's cluster has responded after `since`, and recently.
+    pub(crate) fn has_other_controller_responded(&self, since: Timestamp) -> bool {
+        let cluster = self.state.cluster_on_path(self.client.host, self.server);
+        self.state
+            .activity_in(cluster)
+            .has_other_controller_responded(self.server, since, self.at.time)
+    }
+
     /// The event as a failure that is only counted, because a single one means nothing. Its episode has no entry in the
     /// report until it gets a finding.
     pub(crate) fn tally(&self, symptom: &'static Rule) -> Failure {

@@ -29,7 +29,7 @@ use crate::{
 rules! {
     /// Fires when a registration, a broker heartbeat, a request of the Raft protocol or a change of the voters gets an
     /// error. Normally transient errors, such as NOT_CONTROLLER, count only if they persist; for Fetch and
-    /// BrokerRegistration, they are left to `log_fetch_fails` and `cannot_register`.
+    /// BrokerRegistration, they are left to `node_stuck` and `cannot_register`.
     problem CONTROLLER_ERROR = "controller_error", "Controller responds with an error";
     /// Fires when a controller responds with INCONSISTENT_CLUSTER_ID to another node's request, such as
     /// BrokerRegistration, Fetch or Vote, or to a change of the voters. The error does not say which side is
@@ -78,7 +78,7 @@ const PASSING_ERRORS: [i64; 9] = [
 ];
 
 /// Whether an error of a controller usually passes by itself.
-pub(super) fn is_passing(error: i64) -> bool {
+fn is_passing(error: i64) -> bool {
     PASSING_ERRORS.contains(&error)
 }
 
@@ -147,7 +147,7 @@ fn failure(context: &Context, sender: Component, code: i64) -> Failure {
         .separate_for((code, server));
     match grace {
         None => failure.lasting(Persistence::Final),
-        // For these two APIs, `log_fetch_fails` and `cannot_register` judge temporary errors.
+        // For these two APIs, `node_stuck` and `cannot_register` judge temporary errors.
         Some(_) if [FETCH_RESPONSE.id, BROKER_REGISTRATION_RESPONSE.id].contains(&facts.kind.id) => {
             failure.given(Circumstance::JudgedElsewhere)
         }

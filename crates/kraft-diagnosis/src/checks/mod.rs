@@ -28,6 +28,7 @@ pub use context::{Context, EventContext, NetworkEvent};
 pub use endpoint::addresses::on_name_resolved;
 pub use endpoint::unanswered::outstanding_request;
 pub use endpoint::unidentified::{PORT_ASSUMED, UNKNOWN_TLS};
+pub use latency::is_held_up;
 pub use protocol::batches::BatchChecker;
 pub use protocol::context::CheckedPdu;
 pub use words::{change_subject, counted};
@@ -116,6 +117,7 @@ pub fn on_transitions(context: &Context, engine: &mut Engine) {
     let out = &mut Recorder::new(engine, context.state, context.origin());
     for transition in &context.state.transitions {
         broker::on_transition(transition, context, out);
+        quorum::on_transition(context, transition, out);
         delivery::on_transition(context, transition, out);
         latency::on_transition(context, transition, out);
     }

@@ -2,6 +2,7 @@
 //! its controlled shutdown and its return, none of that is an alarm. Nor is the wait for the first start of a cluster.
 
 use kraft_protocol::util::TimeDelta;
+use kraft_state::facts::quorum::UNKNOWN_SERVER_ERROR;
 use kraft_state::facts::redirects::is_unavailable;
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, SAME_EVENT};
 use kraft_state::{NodeId, PlannedRestart, State};
@@ -11,9 +12,9 @@ use crate::checks::endpoint::closed::DISCONNECTED;
 use crate::checks::endpoint::step::{CANNOT_CONNECT, CLOSED_EARLY, NO_FIRST_RESPONSE, UNKNOWN_HOST};
 use crate::checks::endpoint::unanswered::REQUEST_TIMEOUT;
 use crate::checks::latency::requests::SLOW_RESPONSES;
-use crate::checks::quorum::fetch::{LOG_FETCH_FAILS, NODE_NOT_REGISTERED};
 use crate::checks::quorum::leaderless::QUORUM_WITHOUT_LEADER;
-use crate::checks::request::errors::REQUESTS_RETRIED;
+use crate::checks::quorum::stuck::NODE_STUCK;
+use crate::checks::request::errors::{REQUESTS_REJECTED, REQUESTS_RETRIED};
 use crate::{Circumstance, Episode, Finalizer, Rule};
 
 /// The symptoms of a server that is not running yet.
@@ -22,6 +23,7 @@ static NOT_RUNNING: [&Rule; 4] = [&UNKNOWN_HOST, &CANNOT_CONNECT, &CLOSED_EARLY,
 /// Keeps the episodes that a planned restart or a first start explains from being a warning, however long they were.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     excuse_restarts(state, out);
+    excuse_shutdowns(state, out);
     excuse_first_start(state, out);
 }
 
@@ -55,6 +57,32 @@ fn excuse_restarts(state: &State, out: &mut Finalizer) {
     );
 }
 
+/// A server that stops closes its connections, whether or not it returns.
+fn excuse_shutdowns(state: &State, out: &mut Finalizer) {
+    let mut shutdowns = Vec::new();
+    for (broker, record) in state.cluster.brokers.observed() {
+        if let (true, Some(seen)) = (state.has_announced_shutdown(broker), record.seen) {
+            let began = record.shutdown_at.unwrap_or(seen.first.time);
+            let ended = seen.first.time.max(began);
+            shutdowns.push((broker, PlannedRestart { began, ended }));
+        }
+    }
+    out.qualify(&[&CLOSED_EARLY, &DISCONNECTED], Circumstance::Shutdown, |episode, _| {
+        lies_within(episode, &shutdowns, MIN_SUSTAINED_TIME, |broker| {
+            may_concern(episode, broker, state)
+        })
+    });
+
+    // Its request handlers stop before its listeners do.
+    out.qualify(&[&REQUESTS_REJECTED], Circumstance::Shutdown, |episode, _| {
+        let failure = &episode.failure;
+        let has_stopped = |server| state.endpoints.servers.get(server).went_down_after(failure.first.at);
+        failure.attributes.error == Some(UNKNOWN_SERVER_ERROR)
+            && episode.server().is_some_and(has_stopped)
+            && failure.seen().duration() < MIN_SUSTAINED_TIME
+    });
+}
+
 /// The nodes and the clients of a new cluster may be started in any order.
 fn excuse_first_start(state: &State, out: &mut Finalizer) {
     let mut starts = Vec::new();
@@ -75,15 +103,13 @@ fn excuse_first_start(state: &State, out: &mut Finalizer) {
         let mut later = starts.iter().filter(|(_, start)| {
             episode.failure.first.at.time < *start && episode.failure.last.at.time <= *start + delay
         });
-        is_wait && has_stopped && later.any(|(cluster, _)| episode.cluster(state) == Some(*cluster))
+        is_wait && has_stopped && later.any(|(cluster, _)| episode.cluster_at_its_time(state) == Some(*cluster))
     };
-    let of_nodes = [
-        &QUORUM_WITHOUT_LEADER,
-        &LOG_FETCH_FAILS,
-        &NODE_NOT_REGISTERED,
-        &CANNOT_REGISTER,
-    ];
-    let symptoms = [NOT_RUNNING, of_nodes].concat();
+    let symptoms = [
+        &NOT_RUNNING[..],
+        &[&QUORUM_WITHOUT_LEADER, &NODE_STUCK, &CANNOT_REGISTER],
+    ]
+    .concat();
     out.qualify(&symptoms, Circumstance::FirstStart, |episode, _| has_waited(episode));
 }
 

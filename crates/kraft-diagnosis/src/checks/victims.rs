@@ -76,7 +76,7 @@ fn describe_fault(fault: &Episode, stall: &Episode, client: ClientKey, state: &S
     let start = fault.failure.first.at.time;
     let length = match &fault.past {
         Some(past) => past.longest,
-        None => fault.failure.length(state.now, &state.capture.clock),
+        None => fault.failure.length(fault.judged_at(state).time, &state.capture.clock),
     };
     let end = fault.extent().last.time.max(start + length);
     // A client only notices an outage at its timeout, and backs off before it connects again.

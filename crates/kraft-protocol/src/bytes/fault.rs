@@ -485,8 +485,8 @@ impl Fault {
     }
 }
 
-const UNFRAMED_TEXT: &str = "belongs to no known message: framing was lost, or the capture starts mid- \
-    stream. Decoding resumes at the next message that is recognized";
+const UNFRAMED_TEXT: &str = "belongs to no known message: framing was lost, or the capture starts \
+    mid-stream. Decoding resumes at the next message that is recognized";
 const NOT_REASSEMBLED_TEXT: &str = "likely continues a message from an earlier segment. Reassembly is off: turn on \
     the preferences kraft.desegment and tcp.desegment_tcp_streams";
 const NOT_IN_FIRST_PASS_TEXT: &str = "cannot be decoded: the first pass did not see these bytes as a message in this \
@@ -516,12 +516,7 @@ impl fmt::Display for Fault {
             Fault::TagOrder { tag, before } if tag == before => write!(f, "tag {tag} is repeated"),
             Fault::TagOrder { tag, before } => write!(f, "tag {tag} follows tag {before}"),
             Fault::TrailingBytes { count } => write!(f, "{count} bytes follow the end of the message"),
-            Fault::TagSize { declared, actual } => {
-                write!(
-                    f,
-                    "has the size {actual}, but its tagged field declares {declared}; Kafka ignores that size"
-                )
-            }
+            Fault::TagSize { declared, actual } => write_tag_size(declared, actual, f),
             Fault::TagNotInVersion { tag, first } => {
                 write!(f, "{tag} is not valid in this version; it was added in v{first}")
             }
@@ -537,31 +532,20 @@ impl fmt::Display for Fault {
             Fault::UnknownVersion { version, first, last } => {
                 write!(f, "v{version} is unknown; this plugin decodes v{first} to v{last}")
             }
-            Fault::OlderLayout { version, layout } => {
-                write!(
-                    f,
-                    "v{version} is unknown; decoded with the layout of v{layout}, whose fields may have changed"
-                )
-            }
+            Fault::OlderLayout { version, layout } => write_older_layout(version, layout, f),
             Fault::Unframed => f.write_str(UNFRAMED_TEXT),
             Fault::NotReassembled => f.write_str(NOT_REASSEMBLED_TEXT),
             Fault::NotInFirstPass => f.write_str(NOT_IN_FIRST_PASS_TEXT),
             Fault::CutBatch => f.write_str("truncated by the broker, which is normal at the end of a response"),
             Fault::WrongCrc { computed } => write!(
                 f,
-                "the correct checksum is {computed:#010x}: the batch is damaged, \
-                                                       or was not written by Kafka"
+                "the correct checksum is {computed:#010x}: the batch is damaged, or was not written by Kafka"
             ),
             Fault::BatchLength { length } => write!(f, "a length of {length} bytes is not possible"),
             Fault::UnknownMagic { magic } => write!(f, "format {magic} is unknown; Kafka uses 0 to 2"),
             Fault::Compression { codec } => write_compression_fault(codec, f),
             Fault::CompressionBound { bytes } => write!(f, "only the first {bytes} decompressed bytes are shown"),
-            Fault::UnknownRecord { kind, version } => {
-                write!(
-                    f,
-                    "type {kind} in version {version} is unknown: the record is not decoded"
-                )
-            }
+            Fault::UnknownRecord { kind, version } => write_unknown_record(kind, version, f),
             Fault::NoMetadataRecord => {
                 f.write_str("does not begin with 1 like a metadata record: the record is not decoded")
             }
@@ -583,6 +567,27 @@ impl fmt::Display for BatchPart {
             BatchPart::TooLarge => "part of a batch that is too large to reassemble",
         })
     }
+}
+
+fn write_tag_size(declared: u32, actual: u32, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    write!(
+        f,
+        "has the size {actual}, but its tagged field declares {declared}; Kafka ignores that size"
+    )
+}
+
+fn write_older_layout(version: i16, layout: i16, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    write!(
+        f,
+        "v{version} is unknown; decoded with the layout of v{layout}, whose fields may have changed"
+    )
+}
+
+fn write_unknown_record(kind: u32, version: u32, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    write!(
+        f,
+        "type {kind} in version {version} is unknown: the record is not decoded"
+    )
 }
 
 fn write_truncated(needs: u64, left: u32, f: &mut fmt::Formatter<'_>) -> fmt::Result {

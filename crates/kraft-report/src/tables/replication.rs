@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use kraft_protocol::util::{Endpoint, Timestamp};
 use kraft_state::facts::TopicPartition;
-use kraft_state::{ReaderAccount, ReaderId, State};
+use kraft_state::{NodeId, ReaderAccount, ReaderId, State};
 
 use super::table::Table;
 use crate::filter;
@@ -125,7 +125,9 @@ impl Table for ReplicationTable {
         let state = context.state;
         let mut rows = BTreeMap::new();
         for ((reader, target), account) in state.partitions.reader_accounts.iter() {
-            let ReaderId::Replica(follower) = reader else { continue };
+            let ReaderId::Replica(NodeId { id: follower, .. }) = reader else {
+                continue;
+            };
             let Some(position) = ReaderPosition::of((reader, target), account, state) else {
                 continue;
             };

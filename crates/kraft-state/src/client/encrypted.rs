@@ -1,13 +1,14 @@
 //! The state of clients whose TLS connections cannot be decrypted, and of the host names that they may be resolving.
 
-use std::hash::BuildHasher;
+use std::net::IpAddr;
 
-use foldhash::quality::FixedState;
+use kraft_net::DnsMessage;
 use kraft_protocol::util::{
     BoundedMap, Cache, ConnectionId, Endpoint, FrameRef, Name, NameTable, Timestamp, is_loopback,
 };
 
-use crate::thresholds::{MAX_LOOKUP_DELAY, MAX_SEARCH_DOMAIN_DELAY};
+use crate::endpoint::lookups::{LookupKey, Searches, first_label};
+use crate::thresholds::MAX_LOOKUP_DELAY;
 
 /// The maximum number of hosts that are stored, of servers, and of pairs of both.
 const MAX_HOSTS: usize = 10_000;
@@ -46,8 +47,7 @@ pub struct SuspectName {
 pub struct FailedLookup {
     /// The time of the first failure.
     pub first: Timestamp,
-    /// The time of the last failure.
-    last: Timestamp,
+
     /// The link to a Kafka client; `None` if the lookup has nothing to do with Kafka.
     pub suspect: Option<SuspectName>,
 }
@@ -65,8 +65,9 @@ pub struct EncryptedClients {
     pub lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, FrameRef), MAX_HOSTS>,
     /// For each client host and server, the time at which a client last closed a connection with an overdue request.
     pub abandoned_at: Cache<(Name, Endpoint), Timestamp, MAX_HOSTS>,
-    /// The failed lookups, by a hash of the first label, because a resolver tries a name with each search domain.
-    lookups: Cache<u64, FailedLookup, MAX_LOOKUPS>,
+    searches: Searches,
+    /// The failed lookups, by their search.
+    lookups: Cache<LookupKey, FailedLookup, MAX_LOOKUPS>,
 }
 
 impl EncryptedClients {
@@ -123,47 +124,29 @@ impl EncryptedClients {
         }
     }
 
-    /// Records that a DNS server does not know `name`. `find_suspect` is only called for the first failure.
+    /// Records that a DNS server does not know a name of `querier`. `find_suspect` is only called for the first failure.
     pub fn record_nxdomain(
         &mut self,
-        name: &[u8],
+        response: &DnsMessage,
+        querier: IpAddr,
         now: Timestamp,
         find_suspect: impl FnOnce(&Self) -> Option<SuspectName>,
     ) -> FailedLookup {
-        let key = lookup_key(name);
-        let lookup = match self.lookups.get(&key) {
-            Some(earlier) => FailedLookup { last: now, ..*earlier },
-            None => FailedLookup {
-                first: now,
-                last: now,
-                suspect: find_suspect(self),
-            },
-        };
+        let key = self.searches.record(response, querier, now);
+        let earlier = self.lookups.get(&key).copied();
+        let lookup = earlier.unwrap_or_else(|| FailedLookup {
+            first: now,
+            suspect: find_suspect(self),
+        });
         self.lookups.insert(key, lookup);
         lookup
     }
 
-    /// Records that `name` has resolved, and returns the suspect that this clears, if any.
-    ///
-    /// A suspect is cleared if `is_same_name` accepts it, or if the resolver has just retried it with another search
-    /// domain or with none.
-    pub fn record_resolved(
-        &mut self,
-        name: &[u8],
-        now: Timestamp,
-        is_same_name: impl Fn(Name) -> bool,
-    ) -> Option<SuspectName> {
-        let lookup = self.lookups.get_mut(&lookup_key(name))?;
-        let is_next_search_domain = now - lookup.last <= MAX_SEARCH_DOMAIN_DELAY;
-        lookup
-            .suspect
-            .take_if(|suspect| is_same_name(suspect.name) || is_next_search_domain)
+    /// Records that a name has resolved, perhaps with another search domain, and returns the suspect that this clears, if any.
+    pub fn record_resolved(&mut self, response: &DnsMessage, querier: IpAddr, now: Timestamp) -> Option<SuspectName> {
+        let key = self.searches.record(response, querier, now);
+        self.lookups.get_mut(&key)?.suspect.take()
     }
-}
-
-/// The part of a host name before its first dot.
-pub(crate) fn first_label(name: &[u8]) -> &[u8] {
-    name.split(|byte| *byte == b'.').next().unwrap_or(name)
 }
 
 /// Whether a host name suggests a broker.
@@ -172,13 +155,9 @@ pub fn is_like_broker(name: &[u8]) -> bool {
     label.contains("kafka") || label.contains("broker")
 }
 
-/// Identifies a host name, whichever search domain follows it.
-pub(crate) fn lookup_key(name: &[u8]) -> u64 {
-    FixedState::default().hash_one(first_label(name))
-}
-
 #[cfg(test)]
 mod tests {
+    use kraft_net::DnsKind;
     use kraft_protocol::util::NameKind;
 
     use super::*;
@@ -193,9 +172,20 @@ mod tests {
             client_host: name,
         };
 
-        clients.record_nxdomain(FAILED, Timestamp(0), |_| Some(suspect));
-        clients.record_resolved(resolved, Timestamp::from_millis(millis), |_| false);
-        let lookup = clients.record_nxdomain(FAILED, Timestamp::from_secs(9), |_| Some(suspect));
+        let response = |name: &[u8], kind| DnsMessage {
+            name: name.to_vec(),
+            kind,
+            addresses: Vec::new(),
+        };
+        let failed = response(FAILED, DnsKind::NxDomain);
+        let host = IpAddr::from([10, 0, 0, 7]);
+        clients.record_nxdomain(&failed, host, Timestamp(0), |_| Some(suspect));
+        clients.record_resolved(
+            &response(resolved, DnsKind::Resolved),
+            host,
+            Timestamp::from_millis(millis),
+        );
+        let lookup = clients.record_nxdomain(&failed, host, Timestamp::from_secs(9), |_| Some(suspect));
         lookup.suspect.is_some()
     }
 

@@ -143,7 +143,7 @@ fn record_isrs(facts: &Facts, response: MetadataResponse, state: &mut State) {
         !live.contains(&id)
     };
 
-    let report = IsrReport::new(IsrSource::Metadata, facts, state.host_facts(facts.server.host));
+    let report = IsrReport::new(IsrSource::Metadata, facts, state);
     let mut max_replicas = 0;
     let mut has_unlisted_broker = false;
     for (topic, update) in IsrUpdate::from_metadata(response, &state.names) {

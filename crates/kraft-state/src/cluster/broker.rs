@@ -119,13 +119,15 @@ pub struct Broker {
     pub is_down: bool,
     /// Whether the broker has registered and has not been unfenced since.
     pub(super) is_starting: bool,
+    /// Whether a listener of the broker has responded since it has registered, so that its start has not failed.
+    pub(crate) has_responded: bool,
     /// The unfencing of a new process that has not yet shown that it goes on running.
     pub fresh_start: Option<Unfencing>,
     /// The start of a controlled shutdown, until the broker is unfenced again.
     pub shutdown_at: Option<Timestamp>,
     /// The frame in which the running broker closed its heartbeat connection, paired with the PDU of its last
     /// heartbeat. Cleared if that process turns out to be still alive, or when the broker is next unfenced.
-    pub(super) disconnected: Option<PduRef>,
+    pub disconnected: Option<PduRef>,
     /// The latest planned restarts, oldest first.
     pub restarts: Vec<PlannedRestart>,
     /// The accepted registrations in the current series of restarts. A new series begins after a process that has shut

@@ -47,7 +47,7 @@ impl State {
     }
 
     /// Returns `cluster` if it is a real cluster id, or `None` if it is a placeholder or empty.
-    pub(crate) fn known_cluster_id(&self, cluster: Name) -> Option<Name> {
+    pub fn known_cluster_id(&self, cluster: Name) -> Option<Name> {
         if ClusterKey(cluster).is_host() || matches!(*self.names.bytes(cluster), [] | [0xff, _, _, _, _]) {
             None
         } else {
@@ -78,15 +78,23 @@ impl State {
 impl State {
     /// The cluster of a server. If no message shows its id, this is the cluster of the related hosts.
     pub fn cluster_at(&self, server: Endpoint) -> ClusterKey {
-        if let Some(id) = self.endpoints.cluster_of_server(server) {
-            return self.key_for_id(id, server.host);
-        }
-        if let Some(cluster) = self.host_facts(server.host).cluster {
+        if let Some(cluster) = self
+            .known_cluster_at(server)
+            .or_else(|| self.host_facts(server.host).cluster)
+        {
             return cluster;
         }
         match self.host_set(server.host) {
             HostSet::Other(host) => ClusterKey(host),
             HostSet::Loopback => ClusterKey(self.names.intern(NameKind::Host, b"localhost")),
+        }
+    }
+
+    /// The cluster of a server, if a message shows it.
+    pub fn known_cluster_at(&self, server: Endpoint) -> Option<ClusterKey> {
+        match self.endpoints.cluster_of_server(server) {
+            Some(id) => Some(self.key_for_id(id, server.host)),
+            None => self.cluster.listeners.get(&server).map(|(broker, _)| broker.cluster),
         }
     }
 
@@ -101,7 +109,7 @@ impl State {
     }
 
     /// The key of a cluster id that is seen at a host. A new id takes over the placeholder that the related hosts have used.
-    fn key_for_id(&self, id: Name, host: Name) -> ClusterKey {
+    pub(super) fn key_for_id(&self, id: Name, host: Name) -> ClusterKey {
         let keys = &self.cluster.keys;
         if let Some(key) = keys.by_name.get(&id) {
             return *key;

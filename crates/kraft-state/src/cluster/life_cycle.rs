@@ -55,10 +55,12 @@ impl Broker {
             // Both a record and a heartbeat response show the same unfencing.
             Status(Running) if is_just_unfenced => None,
             Status(Running) => Some(self.on_unfenced(at)),
-            ShutdownRequested | Status(ShuttingDown) if is_just_unfenced => Some(LifeCycleSteps {
-                aborted_start: self.fresh_start.take(),
-                ..self.enter(ShuttingDown, at)
-            }),
+            ShutdownRequested | Status(ShuttingDown) if is_just_unfenced && !self.has_responded => {
+                Some(LifeCycleSteps {
+                    aborted_start: self.fresh_start.take(),
+                    ..self.enter(ShuttingDown, at)
+                })
+            }
             // The record that fences the broker may come before the response.
             ShutdownRequested => {
                 self.begin_shutdown(at);
@@ -92,6 +94,7 @@ impl Broker {
             return None;
         }
         self.is_starting = true;
+        self.has_responded = false;
         self.shutting_down = None;
         Some(LifeCycleSteps {
             has_registered: true,

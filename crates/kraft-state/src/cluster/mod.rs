@@ -1,5 +1,6 @@
 //! The state of KRaft clusters: their brokers, their quorum and their metadata log.
 
+pub(crate) mod activity;
 pub(crate) mod broker;
 pub(crate) mod heartbeat;
 mod identity;
@@ -16,10 +17,11 @@ pub(crate) mod update_log;
 pub(crate) mod update_quorum;
 
 use kraft_net::SnapshotReassembler;
-use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, TimeDelta};
+use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
 use smallvec::SmallVec;
 
 use self::broker::BrokerStatus;
+use crate::cluster::activity::Activities;
 use crate::cluster::broker::{Broker, LogReader};
 use crate::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
 use crate::cluster::key::{ClusterKey, ClusterKeys, NodeId};
@@ -53,6 +55,10 @@ pub struct ClusterState {
     pub assumed_timeout: Option<TimeDelta>,
     /// The key of each cluster.
     keys: ClusterKeys,
+    /// The latest activity of each cluster.
+    pub(crate) activities: Activities,
+    /// The broker that has last registered each address, and that request. Host names other than localhost are not included.
+    pub(crate) listeners: Cache<Endpoint, (NodeId, PduId), MAX_CLUSTERS>,
     /// The metadata snapshots that are being fetched.
     pub snapshots: SnapshotReassembler,
     /// The brokers and their processes.
@@ -173,6 +179,23 @@ impl State {
         self.cluster.brokers.all.entry(self.node_in(cluster, id))
     }
 
+    /// The time at which the broker with this listener seems to have exited without a controlled shutdown.
+    pub fn exit_of_broker_at(&self, address: Endpoint) -> Option<Timestamp> {
+        let (node, _) = self.cluster.listeners.get(&address)?;
+        Some(self.cluster.brokers.all.get(node)?.disconnected?.time)
+    }
+
+    /// The time at which the broker that had this listener was first accepted without it.
+    pub fn move_of_broker_at(&self, address: Endpoint) -> Option<Timestamp> {
+        let &(node, listed_in) = self.cluster.listeners.get(&address)?;
+        let later = self
+            .cluster
+            .brokers
+            .accepted(node)
+            .filter(|process| process.first_pdu > listed_in);
+        later.filter_map(|process| Some(process.accepted?.0.time)).min()
+    }
+
     /// The message that shows the end of a broker's controlled shutdown, unless another process has registered since.
     pub fn completed_shutdown(&self, cluster: Name, id: i32) -> Option<PduId> {
         let broker = self
@@ -211,11 +234,11 @@ impl State {
         bounds.copied().unwrap_or_default()
     }
 
-    /// Why the session of a broker in `cluster` has ended by now. Returns `None` if the capture does not show that.
-    pub fn session_end(&self, cluster: Name, history: &HeartbeatHistory) -> Option<SessionEnd> {
+    /// Why the session of a broker in `cluster` has ended by `now`. Returns `None` if the capture does not show that.
+    pub fn session_end(&self, cluster: Name, history: &HeartbeatHistory, now: Timestamp) -> Option<SessionEnd> {
         let bounds = self.timeout_bounds(cluster);
-        match history.session_end(self.now, &bounds, self.assumed_session_timeout())? {
-            SessionEnd::TimedOut(timeout) if self.silence_since(history.last.time) < timeout => None,
+        match history.session_end(now, &bounds, self.assumed_session_timeout())? {
+            SessionEnd::TimedOut(timeout) if self.capture.clock.observed_time(history.last.time, now) < timeout => None,
             end => Some(end),
         }
     }

@@ -62,7 +62,7 @@ pub struct BrokerProcess {
     /// The controller that has rejected its fetch of the metadata log, before it has sent a registration.
     pub(super) rejected_by: Option<Endpoint>,
     /// The first PDU that shows the process.
-    first_pdu: PduId,
+    pub(super) first_pdu: PduId,
     /// The first response that accepted the registration, and the broker epoch in it.
     pub accepted: Option<(PduRef, i64)>,
 }

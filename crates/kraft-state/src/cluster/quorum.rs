@@ -4,10 +4,10 @@
 
 use std::collections::VecDeque;
 
-use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, FrameRef, Name, PduId, TimeDelta, Timestamp};
+use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, FrameRef, Name, PduId, PduRef, TimeDelta, Timestamp};
 use smallvec::SmallVec;
 
-use crate::facts::{Vote, VoterChange};
+use crate::facts::{Release, Vote, VoterChange};
 use crate::occurrences::Occurrences;
 use crate::thresholds::{LONG_FETCH_PAUSE, MIN_SUSTAINED_TIME, STOP_AFTER_REMOVAL};
 use crate::timeline::changes::{Change, ElectionRound};
@@ -138,6 +138,8 @@ pub struct LastLogFetches {
     duplicate_proofs: u8,
     /// The correlation id of the first request in the capture.
     first_correlation_id: Option<i32>,
+    /// Whether an earlier request has shown a restart.
+    pub has_restarted: bool,
 }
 
 impl LastLogFetches {
@@ -187,6 +189,7 @@ impl LastLogFetches {
     }
 
     fn record(&mut self, fetch: LogFetch) {
+        self.has_restarted |= self.is_restart(fetch);
         self.first_correlation_id.get_or_insert(fetch.correlation_id);
         if self.fetch_of_other_process(fetch).is_some() {
             self.duplicate_proofs = (self.duplicate_proofs + 1).min(REQUIRED_DUPLICATE_PROOFS);
@@ -236,6 +239,19 @@ pub struct ControllerRegistrations {
     pub last_error: Option<i64>,
 }
 
+/// The Fetch, FetchSnapshot and Vote requests of a node since it has last led, or made progress in the metadata log.
+#[derive(Clone, Copy, Debug)]
+pub struct Attempts {
+    /// The requests.
+    pub requests: Occurrences<PduRef>,
+    /// The connection of the last one.
+    pub connection: ConnectionId,
+    /// The server of that connection.
+    pub server: Endpoint,
+    /// The time and the error code of the last response that came before the node gave up.
+    pub response: Option<(Timestamp, i64)>,
+}
+
 /// The state of one node of a quorum.
 #[derive(Clone, Debug)]
 pub struct NodeState {
@@ -251,6 +267,10 @@ pub struct NodeState {
     pub(crate) last_seen_at: Timestamp,
     /// Whether the last Fetch response for the node had an error.
     pub has_fetch_error: bool,
+    /// The requests that have not led to progress yet.
+    pub attempts: Option<Attempts>,
+    /// The release that the node ran at its last registration, and the highest `metadata.version` in that request.
+    pub supported_level: Option<(Release, i16)>,
     /// The progress in fetching the log.
     pub progress: Option<NodeProgress>,
     /// The latest successful Fetch responses for the node, since the last long pause between two of them.
@@ -279,6 +299,8 @@ pub struct NodeState {
     pub snapshot_starts: u32,
     /// The request that removed the node from the voters, and the time of its response.
     pub removed: Option<(PduId, Timestamp)>,
+    /// The last time that the node left the voter set, even if it has been added again.
+    pub left_voters_at: Option<Timestamp>,
     /// The unsuccessful attempts of the node to register as a controller.
     pub registering: Option<ControllerRegistrations>,
 }
@@ -292,6 +314,8 @@ impl NodeState {
             last_pdu: pdu,
             last_seen_at: time,
             has_fetch_error: false,
+            attempts: None,
+            supported_level: None,
             progress: None,
             served: None,
             fetches: LastLogFetches::default(),
@@ -310,6 +334,7 @@ impl NodeState {
             snapshot: None,
             snapshot_starts: 0,
             removed: None,
+            left_voters_at: None,
             registering: None,
         }
     }
@@ -609,7 +634,7 @@ impl Quorum {
 #[derive(Debug, Default)]
 pub struct Quorums {
     quorums: BoundedMap<Name, Quorum, MAX_QUORUMS>,
-    nodes: BoundedMap<(Name, i32), NodeState, MAX_NODES>,
+    pub(super) nodes: BoundedMap<(Name, i32), NodeState, MAX_NODES>,
 }
 
 impl Quorums {
@@ -731,6 +756,7 @@ impl Quorums {
 
         let winner = self.node_mut(cluster, leader.node, leader.pdu, leader.began);
         winner.is_candidate = false;
+        winner.attempts = None;
         winner.raise_epoch(leader.epoch);
 
         let before = previous.filter(|previous| *previous != leader.node);

@@ -62,12 +62,13 @@ impl State {
             return reported;
         }
 
-        let session_end = self.session_end(cluster, &heartbeat.history);
+        let now = self.end_of(self.cluster_key(cluster)).time;
+        let session_end = self.session_end(cluster, &heartbeat.history, now);
         if let Some(end @ SessionEnd::FencedInLog(_)) = session_end {
             return ProcessStatus::SessionEnded(heartbeat.request, end);
         }
         // Without a controller, silence does not mean that the session has expired.
-        if let Some(response) = self.last_response_before_outage(cluster, broker) {
+        if let Some(response) = self.last_response_before_outage(cluster, broker, now) {
             return ProcessStatus::NoController(response);
         }
         match session_end {
@@ -77,16 +78,15 @@ impl State {
     }
 
     /// The last heartbeat response to a broker, if no controller could have responded since.
-    fn last_response_before_outage(&self, cluster: Name, broker: &Broker) -> Option<PduId> {
+    fn last_response_before_outage(&self, cluster: Name, broker: &Broker, now: Timestamp) -> Option<PduId> {
         let (response, response_at) = broker.last_heartbeat_response?;
-        if self.now - response_at < MISSED_RESPONSE {
+        if now - response_at < MISSED_RESPONSE {
             return None;
         }
 
         let quorum = self.quorum_of(self.cluster_key(cluster));
         let has_no_leader = quorum.is_some_and(|quorum| quorum.leaderless().is_some());
-        let cut_off_at = broker.client.and_then(|client| self.host_facts(client.host).cut_off_at);
-        let is_cut_off = cut_off_at > Some(response_at);
+        let is_cut_off = self.activity_in(self.cluster_key(cluster)).cut_off_at > Some(response_at);
         if has_no_leader || is_cut_off {
             Some(response)
         } else {
@@ -115,7 +115,7 @@ impl State {
         let is_stuck = attempt.retries > MAX_DISCOVERY_RETRIES || tried_for >= MAX_DISCOVERY_TIME;
         // The backoff at most doubles (`BrokerLifecycleManager`). After a longer pause, a controller that is not in the
         // capture may have accepted the broker.
-        let is_still_trying = self.now - attempt.time <= tried_for * 2;
+        let is_still_trying = self.end_of(self.cluster_key(cluster)).time - attempt.time <= tried_for * 2;
 
         if is_stuck && is_still_trying && self.cluster.brokers.is_registering(self.node_in(cluster, id)) {
             Some(attempt.first_time)
@@ -146,7 +146,8 @@ impl State {
         };
 
         let node_state = self.cluster.quorums.node(node.cluster, node.node);
-        let is_silent = node_state.is_some_and(|state| self.now - state.last_seen_at > STALE);
+        let now = self.end_of(self.cluster_key(node.cluster)).time;
+        let is_silent = node_state.is_some_and(|state| now - state.last_seen_at > STALE);
         let has_resigned = node_state.is_some_and(|state| state.epoch >= 0 && state.has_ended_epoch(state.epoch));
         let role = match self.cluster.quorums.role(node.cluster, node.node) {
             QuorumRole::Follower if is_silent && has_resigned => QuorumRole::Resigned,
@@ -204,12 +205,9 @@ fn is_replaced(process: &BrokerProcess, broker: &Broker) -> bool {
 mod tests {
     use kraft_protocol::util::{Endpoint, NameKind, PduRef, TimeDelta};
 
-    use super::super::{
-        broker,
-        heartbeat::{Heartbeat, HeartbeatHistory},
-    };
+    use super::super::broker;
+    use super::super::heartbeat::{Heartbeat, HeartbeatHistory};
     use super::*;
-    use crate::facts::ClientKey;
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_secs(second)
@@ -275,9 +273,8 @@ mod tests {
         let cluster = state.names.intern(NameKind::Cluster, b"a");
         add_running_broker(&mut state, cluster);
         let final_status = |state: &mut State| final_status(state, cluster);
-        let host = state.names.intern(NameKind::Host, b"10.0.0.1");
-        state.broker_mut(cluster, 1).client = Some(ClientKey { host, id: None });
-        state.host_facts_mut(host).cut_off_at = Some(at(21));
+
+        state.activity_mut(state.cluster_key(cluster)).cut_off_at = Some(at(21));
         state.now = at(22);
         assert_eq!(
             final_status(&mut state),
@@ -286,7 +283,7 @@ mod tests {
         );
         state.now = at(60);
         assert_eq!(final_status(&mut state), ProcessStatus::NoController(PduId(21)));
-        state.host_facts_mut(host).cut_off_at = Some(at(10));
+        state.activity_mut(state.cluster_key(cluster)).cut_off_at = Some(at(10));
         assert!(
             matches!(final_status(&mut state), ProcessStatus::SessionEnded(..)),
             "that was before its last heartbeat"

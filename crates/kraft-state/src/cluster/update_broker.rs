@@ -1,8 +1,10 @@
 //! Updates the state from BrokerRegistration and BrokerHeartbeat messages.
 
+use std::net::{IpAddr, Ipv4Addr};
+
 use kraft_net::PduIndex;
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, PduRef};
+use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, PduRef, is_loopback};
 use kraft_protocol::views::{AnyMessage, BrokerRegistrationRequest, BrokerRegistrationResponse, View};
 
 use super::broker::{
@@ -11,6 +13,7 @@ use super::broker::{
 use super::heartbeat::{Heartbeat, HeartbeatHistory};
 use super::life_cycle::BrokerEvent;
 use super::process::{BrokerProcess, is_final_error};
+use super::update_quorum::record_supported_level;
 use crate::State;
 use crate::cluster::key::NodeId;
 use crate::connection::parties::Requester;
@@ -39,12 +42,15 @@ pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Regis
         None => AnyMessage::from(facts.message).broker_id(),
     };
     let Some(broker_id) = broker_id else { return };
-    record_listeners(facts, broker_id, state);
+    let claimed = state.cluster_of_log(facts.connection);
+    let node = state.node_in(claimed, broker_id);
+    record_listeners(facts, node, state);
+    record_supported_level(facts, claimed, broker_id, state);
 
     let cluster = state
         .cluster_of(facts.connection)
         .and_then(|cluster| state.known_cluster_id(cluster));
-    let node = state.node_in(state.cluster_of_log(facts.connection), broker_id);
+
     let listener = registration.map_or(Endpoint::UNKNOWN, |registration| registration.origin.listener);
     let incarnation = registration.map(|registration| registration.incarnation);
     if let Some(process) = state
@@ -60,7 +66,7 @@ pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Regis
     }
 }
 
-fn record_listeners(facts: &Facts, broker: i32, state: &mut State) {
+fn record_listeners(facts: &Facts, broker: NodeId, state: &mut State) {
     let Some(request) = facts.message.cast::<BrokerRegistrationRequest>() else {
         return;
     };
@@ -69,7 +75,24 @@ fn record_listeners(facts: &Facts, broker: i32, state: &mut State) {
             state
                 .endpoints
                 .registered
-                .record(broker, host, port, facts.pdu_ref(), &state.names);
+                .record(broker.id, host, port, facts.pdu_ref(), &state.names);
+            if let Some(address) = address_of(host, facts.is_local) {
+                state.cluster.listeners.insert(
+                    Endpoint {
+                        host: state.names.host(address),
+                        port,
+                    },
+                    (broker, facts.id),
+                );
+            }
+
+            /// The IP address of a listener's host. Localhost is only that of the capture if the registration `is_local`.
+            fn address_of(host: &[u8], is_local: bool) -> Option<IpAddr> {
+                if is_loopback(host) {
+                    return is_local.then_some(Ipv4Addr::LOCALHOST.into());
+                }
+                std::str::from_utf8(host).ok()?.parse().ok()
+            }
         }
     }
 }

@@ -234,7 +234,7 @@ fn apply_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State
     if batches.is_empty() {
         return;
     }
-    let report = IsrReport::new(IsrSource::Log, facts, state.host_facts(facts.server.host));
+    let report = IsrReport::new(IsrSource::Log, facts, state);
     let log = state.cluster.logs.entry(cluster);
     let live_from = log.live_from.unwrap_or(i64::MAX);
     let mut from = log.next_change_offset;

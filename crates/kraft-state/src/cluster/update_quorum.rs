@@ -1,15 +1,15 @@
 //! Updates the state from the messages of the KRaft quorum.
 
+use kraft_protocol::schema::METADATA_VERSION;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::FETCH_RESPONSE;
 use kraft_protocol::util::{Direction, Name};
-use kraft_protocol::views::View;
+use kraft_protocol::views::{Body, View};
 
 use super::broker::LogReader;
-use super::quorum::{ControllerRegistrations, Leader, NodeState, Quorum, Resignation, SnapshotFetch};
+use super::quorum::{Attempts, ControllerRegistrations, Leader, NodeState, Quorum, Resignation, SnapshotFetch};
 use super::quorum_node::{DuplicateProgress, QuorumNode, QuorumNodeId};
 use super::raft::{follows_another_leader, is_duplicate_node, log_fetch, named_leader, resigned_leader};
-use crate::State;
 use crate::connection::parties::Requester;
 use crate::connection::session::Session;
 use crate::facts::quorum::{self, UNKNOWN_SERVER_ERROR};
@@ -17,9 +17,10 @@ use crate::facts::{
     ChangeSubject, ChangeValue, Facts, LogRecord, PendingQuorumRequest, QuorumContent, QuorumMessage, RequestInfo,
     VoterChange,
 };
-use crate::thresholds::SAME_EVENT;
+use crate::thresholds::{QUIET, REPEATED, SAME_EVENT};
 use crate::timeline::changes::Change;
 use crate::timeline::cluster_changes::Author;
+use crate::{Occurrences, State, Transition};
 
 /// The error codes that prove that a server has accepted the cluster id of a request, because it checks that first.
 const CLUSTER_ID_ACCEPTED: [i64; 4] = [
@@ -46,6 +47,25 @@ pub(crate) fn on_message(facts: &Facts, message: &QuorumMessage, cluster: Name, 
     };
     updater.apply();
     info
+}
+
+/// Records the highest `metadata.version` that the registration of a broker or controller supports.
+pub(super) fn record_supported_level(facts: &Facts, cluster: Name, id: i32, state: &mut State) {
+    let level = match Body::new(facts.message) {
+        Body::BrokerRegistrationRequest(request) => request
+            .features()
+            .find(|feature| feature.name() == Some(METADATA_VERSION))
+            .and_then(|feature| feature.max_supported_version()),
+        Body::ControllerRegistrationRequest(request) => request
+            .features()
+            .find(|feature| feature.name() == Some(METADATA_VERSION))
+            .and_then(|feature| feature.max_supported_version()),
+        _ => None,
+    };
+    let release = state.connection(facts.connection).session.release;
+    if let Some(node) = state.cluster.quorums.nodes.get_mut(&(cluster, id)) {
+        node.supported_level = release.zip(level);
+    }
 }
 
 /// One quorum message, and the state that it is applied to.
@@ -94,13 +114,15 @@ impl QuorumUpdater<'_> {
         ) {
             return;
         }
-        self.state.host_facts_mut(facts.server.host).last_quorum_response_at = Some(facts.now);
 
         if let Some(cluster) = request.cluster {
             if CLUSTER_ID_ACCEPTED.contains(&self.message.error) {
                 self.state.record_accepted_cluster(cluster, facts.server, facts.id);
             }
         }
+        self.state
+            .activity_mut(self.state.cluster_at(facts.server))
+            .last_quorum_response_at = Some(facts.now);
         if let Some(leader) = self.message.leader_id() {
             self.mark_as_controller(leader);
         }
@@ -143,6 +165,7 @@ impl QuorumUpdater<'_> {
                 return;
             }
             self.record_if_rejected(requester.node);
+            self.record_attempt(requester.node);
         }
 
         self.update_connection();
@@ -184,6 +207,49 @@ impl QuorumUpdater<'_> {
             .requesters
             .set(facts.id, Requester::Node(id));
         Some((id, requester))
+    }
+
+    /// Counts a request as an attempt, until the node asks for a later offset or is known to have the whole log.
+    fn record_attempt(&mut self, id: i32) {
+        use QuorumContent::{FetchRequest, FetchResponse, SnapshotRequest, VoteRequest};
+
+        let facts = self.facts;
+        let QuorumMessage { content, error, .. } = *self.message;
+        let request = self.request_content().unwrap_or(content);
+        if facts.is_too_late || !matches!(request, FetchRequest { .. } | SnapshotRequest { .. } | VoteRequest(_)) {
+            return;
+        }
+
+        let node = self.node(id);
+        let has_progress = match (content, node.progress) {
+            (FetchRequest { offset, .. }, Some(before)) => offset > before.offset,
+            (FetchResponse { end }, Some(asked)) => error == 0 && asked.offset >= end,
+            (SnapshotRequest { position, .. }, _) => position > 0,
+            _ => false,
+        };
+        // During a long pause, the node may have followed a leader outside the capture.
+        let ended = node
+            .attempts
+            .take_if(|earlier| has_progress || facts.now - earlier.requests.last.time > QUIET);
+        if facts.direction == Direction::Request {
+            node.attempts = Some(Attempts {
+                requests: Occurrences::after(node.attempts.map(|earlier| earlier.requests), facts.pdu_ref()),
+                connection: facts.connection,
+                server: facts.server,
+                response: node.attempts.and_then(|earlier| earlier.response),
+            });
+        } else if let Some(attempts) = &mut node.attempts {
+            attempts.response = Some((facts.now, error));
+        }
+
+        if ended
+            .or(node.attempts)
+            .is_some_and(|attempts| attempts.requests.count >= REPEATED)
+        {
+            self.state
+                .transitions
+                .push(Transition::Attempts(self.state.node_in(self.cluster, id)));
+        }
     }
 
     /// Applies a Fetch request of a second process with the same `node.id`.
@@ -598,7 +664,10 @@ impl QuorumUpdater<'_> {
         let voter = self.node(node);
         match change {
             VoterChange::Add => voter.removed = None,
-            VoterChange::Remove => voter.removed = Some((request, now)),
+            VoterChange::Remove => {
+                voter.removed = Some((request, now));
+                voter.left_voters_at = Some(now);
+            }
             VoterChange::Update => {}
         }
     }
@@ -611,6 +680,7 @@ impl QuorumUpdater<'_> {
         };
         let registrations = self.record_sender(controller).registering.get_or_insert(none_yet);
         registrations.attempts = registrations.attempts.saturating_add(1);
+        record_supported_level(self.facts, self.cluster, controller, self.state);
     }
 
     fn on_registration_response(&mut self) {
@@ -657,7 +727,11 @@ impl QuorumUpdater<'_> {
                 continue;
             }
             let is_same = voters.len() == known_voters.len() && voters.iter().all(|id| known_voters.contains(id));
+            let removed: Vec<i32> = known_voters.iter().copied().filter(|id| !voters.contains(id)).collect();
             quorum.set_voters(voters.iter().copied(), facts.id);
+            for id in removed {
+                self.node(id).left_voters_at = Some(facts.now);
+            }
 
             let is_change = matches!(entry.record, LogRecord::Voters { .. }) && !is_same && !entry.in_snapshot;
             if is_change && !self.state.is_replayed(entry, facts) {

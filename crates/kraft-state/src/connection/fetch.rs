@@ -1,8 +1,11 @@
 //! The Fetch requests on a connection.
 
+use std::cell::OnceCell;
+
 use kraft_protocol::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
 use kraft_protocol::util::{BoundedMap, TimeDelta};
 
+use crate::ClusterKey;
 use crate::facts::{FetchConfig, PartitionEntry, PartitionKey};
 
 /// The maximum number of partitions whose fetch offset is stored per connection.
@@ -16,6 +19,8 @@ pub(crate) type FetchOffsetChange = (PartitionKey, Option<i64>);
 pub struct FetchState {
     /// The settings in the client's last Fetch request.
     pub config: FetchConfig,
+    /// For a follower, the cluster of its leader at the first response. Its accounts keep this key if the id is found later.
+    pub(crate) cluster: OnceCell<ClusterKey>,
     /// The fetch offset of each partition in the request that the server is working on. In a fetch session, a client
     /// omits unchanged offsets (KIP-227).
     pub offsets: BoundedMap<PartitionKey, i64, MAX_PARTITIONS>,

@@ -442,6 +442,7 @@ impl Default for Connections {
 impl State {
     /// Adds a connection between the addresses of sides A and B. `addresses` is `None` if the capture has no IP layer.
     pub fn add_connection(&mut self, addresses: Option<[SocketAddr; 2]>) -> ConnectionId {
+        self.cluster.activities.ends.take();
         let connection = match addresses {
             Some([a, b]) => {
                 let is_local = a.ip() == b.ip() || (a.ip().is_loopback() && b.ip().is_loopback());

@@ -73,6 +73,7 @@ fn on_controller_found(facts: &Facts, state: &mut State) {
 
 /// Applies a SaslHandshake response. After v0, raw tokens follow, which are not Kafka messages.
 pub(crate) fn on_sasl_handshake_response(facts: &Facts, state: &mut State) {
+    state.endpoints.servers.all.entry(facts.server).has_sasl = true;
     let expects_authenticate = facts.version > 0 && facts.error_code() == Some(0);
     let session = &mut state.connection_mut(facts.connection).session;
     session.sasl_turn = if expects_authenticate {

@@ -10,7 +10,6 @@ use kraft_protocol::util::{Endpoint, FrameRef, Name, Timestamp, is_loopback};
 
 use crate::State;
 use crate::cluster::key::ClusterKey;
-use crate::thresholds::MAX_ACTIVE_CONTROLLER_SILENCE;
 
 /// Identifies a set of related hosts by a representative host. The value is only valid until the next message, which
 /// may merge sets.
@@ -43,13 +42,7 @@ pub struct HostFacts {
     pub controllers_since: Option<Timestamp>,
     /// The port of that server.
     pub(super) controller_port: Option<u16>,
-    /// The last two servers that served a controller API, newest first, each with the time. Two are enough to know when any
-    /// server other than a given one has last responded.
-    recent_controllers: [Option<(Endpoint, Timestamp)>; 2],
-    /// The last time that a connection to a controller failed while no other controller responded.
-    pub cut_off_at: Option<Timestamp>,
-    /// The time at which a controller last responded to a quorum request.
-    pub last_quorum_response_at: Option<Timestamp>,
+
     /// The frame that shows the last gap in a connection that a node may have opened.
     pub(crate) node_gap: Option<FrameRef>,
     /// The cluster of the servers that show no cluster id: the last one that another server has confirmed, or else the first
@@ -65,31 +58,13 @@ impl HostFacts {
         self.controllers_since.is_some()
     }
 
-    /// Whether a server other than `address` has responded as a controller after `since`, and recently.
-    pub fn has_other_controller_responded(&self, address: Endpoint, since: Timestamp, now: Timestamp) -> bool {
-        self.recent_controllers
-            .iter()
-            .flatten()
-            .any(|&(other, time)| other != address && time > since && now - time < MAX_ACTIVE_CONTROLLER_SILENCE)
-    }
-
-    /// Records a response to an API that only controllers support.
-    pub(super) fn record_controller_response(&mut self, address: Endpoint, now: Timestamp) {
-        if self.recent_controllers[0].is_some_and(|(newest, _)| newest != address) {
-            self.recent_controllers[1] = self.recent_controllers[0];
-        }
-        self.recent_controllers[0] = Some((address, now));
-    }
-
     /// The facts about two different sets together.
     fn union(self, other: HostFacts) -> HostFacts {
         // Prefer a placeholder key, because nodes may have state stored under it. The cluster id takes that key over
         // later.
         let clusters = [other.cluster, self.cluster].into_iter().flatten();
         let cluster = clusters.min_by_key(|cluster| !cluster.is_host());
-        let mut controllers = [self.recent_controllers, other.recent_controllers];
-        let controllers = controllers.as_flattened_mut();
-        controllers.sort_by_key(|controller| controller.map(|(_, time)| time));
+
         HostFacts {
             has_requests: self.has_requests || other.has_requests,
             has_responses: self.has_responses || other.has_responses,
@@ -100,9 +75,7 @@ impl HostFacts {
             follower_hosts: self.follower_hosts + other.follower_hosts,
             controllers_since: self.controllers_since.into_iter().chain(other.controllers_since).min(),
             controller_port: self.controller_port.or(other.controller_port),
-            recent_controllers: [controllers[3], controllers[2]],
-            cut_off_at: self.cut_off_at.max(other.cut_off_at),
-            last_quorum_response_at: self.last_quorum_response_at.max(other.last_quorum_response_at),
+
             node_gap: self
                 .node_gap
                 .into_iter()

@@ -143,12 +143,15 @@ impl State {
         }
     }
 
-    /// The id of the node that listens at an address: it advertises the address, or is the only one that fetches from that
-    /// host. Returns `None` if the capture does not tell.
+    /// The id of the node that listens at an address: it advertises or has registered the address, or is the only one that
+    /// fetches from that host. Returns `None` if the capture does not tell.
     pub fn node_at(&self, address: Endpoint) -> Option<i32> {
         let advertised = self.advertiser_of(address);
         if let Some(advertised) = advertised.filter(|advertised| advertised.is_certain) {
             return advertised.broker;
+        }
+        if let Some((broker, _)) = self.cluster.listeners.get(&address) {
+            return Some(broker.id);
         }
         // A port that has never accepted a connection may not belong to the node on that host. The active controller
         // does not fetch, so the node that fetches from a controller's host may be a different node.

@@ -43,6 +43,8 @@ pub struct Server {
     pub is_kafka_4: bool,
     /// Whether the server has responded without TLS.
     pub is_plaintext: bool,
+    /// Whether the server has responded to SaslHandshake.
+    pub has_sasl: bool,
     /// Whether a TLS connection that cannot be decrypted has failed at a request that followed a response. A client only
     /// sends that request after a real response, which its length alone cannot tell from a session ticket.
     pub has_failed_after_response: bool,
@@ -235,6 +237,10 @@ impl State {
         server.is_plaintext |= is_plaintext;
         server.is_up = true;
         self.host_facts_mut(address.host).has_responses = true;
+        let listener = self.cluster.listeners.get(&address);
+        if let Some(broker) = listener.and_then(|(node, _)| self.cluster.brokers.all.peek_mut(node)) {
+            broker.has_responded = true;
+        }
     }
 
     /// Whether a host has a node whose quorum has no leader. Such a node keeps trying all controllers.
@@ -280,7 +286,7 @@ impl State {
     pub fn record_controller_response(&mut self, address: Endpoint, now: Timestamp) {
         self.record_controller(address, now);
         self.endpoints.servers.all.entry(address).failing_since = None;
-        self.host_facts_mut(address.host)
+        self.activity_mut(self.cluster_at(address))
             .record_controller_response(address, now);
     }
 
@@ -303,9 +309,9 @@ impl State {
             return;
         }
         let failing_since = *server.failing_since.get_or_insert(now);
-        let hosts = self.host_facts_mut(address.host);
-        if !hosts.has_other_controller_responded(address, failing_since, now) {
-            hosts.cut_off_at = Some(now);
+        let cluster = self.activity_mut(self.cluster_at(address));
+        if !cluster.has_other_controller_responded(address, failing_since, now) {
+            cluster.cut_off_at = Some(now);
         }
     }
 }

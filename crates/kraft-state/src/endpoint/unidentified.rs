@@ -8,9 +8,10 @@ use kraft_net::ports::{ASSUMED_PORTS, is_well_known_port};
 use kraft_protocol::util::{Endpoint, Name};
 
 use crate::State;
-use crate::client::encrypted::{first_label, is_like_broker};
+use crate::client::encrypted::is_like_broker;
 use crate::connection::parties::ClientRole;
 use crate::endpoint::hosts::HostSet;
+use crate::endpoint::lookups::first_label;
 use crate::endpoint::survey::{ClientAndServer, TlsServer};
 
 /// The reason why the TLS of a server may carry Kafka.

@@ -39,6 +39,9 @@ impl TopicPartition {
     }
 }
 
+/// The type and the name of a config resource or a group.
+pub(crate) type NamedResource<'a> = (&'static str, &'a [u8]);
+
 /// One error in a response, with the resource that it is about.
 #[derive(Clone, Copy, Debug)]
 pub struct ResponseError<'a> {
@@ -88,6 +91,11 @@ impl<'a> ResponseError<'a> {
             partition: self.partition,
         })
     }
+
+    /// The config resource or the group that the error is about, if it is about one.
+    pub fn named_resource(&self) -> Option<NamedResource<'a>> {
+        self.resource.zip(self.name).or_else(|| Some(("GROUP", self.group?)))
+    }
 }
 
 /// The errors and the throttle time of a response. Usually there are none.
@@ -121,6 +129,24 @@ impl<'a> ResponseErrors<'a> {
     /// The errors that have one of `codes`.
     pub fn with_code(&self, codes: &'static [i64]) -> impl Iterator<Item = &ResponseError<'a>> {
         self.errors.iter().filter(|error| codes.contains(&error.code))
+    }
+
+    /// The config resources and groups that the response names without an error. The result is empty if an error is about
+    /// something else.
+    pub fn successful_resources(
+        &self,
+        message: &MessageSpec,
+        response: &StructView<'a>,
+        names: &NameTable,
+    ) -> Vec<NamedResource<'a>> {
+        let failed: Option<HashSet<_>> = self.errors.iter().map(ResponseError::named_resource).collect();
+        let Some(failed) = failed else { return Vec::new() };
+        let events = response.events();
+        let structs = (0..events.len()).filter(|index| matches!(events[*index], TapeEvent::Open { prefix: 0, .. }));
+        structs
+            .filter_map(|index| read_context(message, &events[index..], response.pdu(), names).named_resource())
+            .filter(|resource| !failed.contains(resource))
+            .collect()
     }
 
     /// The topics and partitions that the response names without an error. A topic counts if none of its partitions has

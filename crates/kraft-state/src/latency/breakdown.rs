@@ -150,6 +150,8 @@ pub struct EncryptedBreakdown {
     pub responses: Occurrences,
     /// The retransmissions. Their time is measured up to the last response of each connection.
     pub loss: PacketLoss,
+    /// The TCP segments from the client.
+    pub sent: SegmentStats,
     /// The first of those retransmissions.
     pub stall_frames: StallFrames,
 }

@@ -8,6 +8,7 @@ pub(crate) mod followers;
 pub(crate) mod patterns;
 pub(crate) mod tracker;
 pub mod update_latency;
+pub(crate) mod windows;
 
 use kraft_net::RttEstimator;
 use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, PduId, SearchCursor, TimeDelta};
@@ -16,6 +17,7 @@ use self::breakdown::{BreakdownKey, EncryptedBreakdown, LatencyBreakdown};
 use self::followers::FollowerAcks;
 use self::patterns::ClientPatterns;
 use self::tracker::Timing;
+use self::windows::LatencyWindows;
 use crate::facts::ClientKey;
 
 /// The maximum number of breakdowns that are stored, of clients with patterns, and of pairs of hosts.
@@ -35,6 +37,8 @@ pub struct LatencyState {
     pub encrypted: BoundedMap<(Name, Endpoint), EncryptedBreakdown, MAX_BREAKDOWNS>,
     /// The request patterns of each client.
     pub patterns: BoundedMap<ClientKey, ClientPatterns, MAX_BREAKDOWNS>,
+    /// The same breakdowns and patterns for parts of the capture.
+    pub windows: LatencyWindows,
     /// The round-trip time from the capture point to the first host, measured on all its connections to the second.
     /// One connection is not enough: a client that only fetches hardly ever sends an immediate ACK.
     pub(crate) delays: Cache<(Name, Name), RttEstimator, MAX_BREAKDOWNS>,

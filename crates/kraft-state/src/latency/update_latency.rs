@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use kraft_net::{Exchange, Side, StallFrames, TimedSegment, WindowScale};
+use kraft_net::{Exchange, SegmentStats, Side, StallFrames, TimedSegment, WindowScale};
 use kraft_protocol::decode::records::batch_headers;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduRef, TimeDelta, Timestamp};
@@ -211,17 +211,14 @@ pub(crate) fn on_exchange_end(
         latency: &exchange_latency,
         fetch_config,
         outcome: std::mem::take(&mut tracker.outcome),
+        sent: tracker.wire.take_stats(client_side),
+        received: tracker.wire.take_stats(client_side.other()),
+        stall_frames: std::mem::take(&mut tracker.wire.stall_frames),
     };
 
-    let breakdown = latency
-        .breakdowns
-        .get_or_insert_with(key, || LatencyBreakdown::new(last_pdu));
-    finished.add_to_breakdown(breakdown, tracker);
+    finished.add_to_sums(key, response_start.is_some(), tracker, latency);
     if response_start.is_some() {
         latency.timings.add(last_pdu.pdu, exchange_latency.timing);
-        if key.role != ConnectionRole::Cluster && !is_fetch_api(api) {
-            finished.add_to_patterns(latency.patterns.entry(key.client), tracker);
-        }
     }
 
     tracker.last_api = Some(api);
@@ -261,6 +258,7 @@ pub fn on_encrypted_response(id: ConnectionId, client_side: Side, at: FrameRef, 
         .get_or_insert_with((host, server), || EncryptedBreakdown {
             responses: Occurrences::empty_at(at),
             loss: PacketLoss::default(),
+            sent: SegmentStats::default(),
             stall_frames: StallFrames::default(),
         });
     breakdown.responses.record(at);
@@ -285,10 +283,11 @@ fn count_encrypted_segments(connection: &mut Connection, latency: &mut LatencySt
     let client = session.client;
     breakdown
         .stall_frames
-        .take_from(&mut connection.latency.wire.stall_frames, client);
-    for sender in [Side::A, Side::B] {
-        breakdown.loss.traffic += connection.latency.wire.take_stats(sender);
-    }
+        .add_from(&std::mem::take(&mut connection.latency.wire.stall_frames), client);
+    let sent = connection.latency.wire.take_stats(client);
+    breakdown.sent += sent;
+    breakdown.loss.traffic += sent;
+    breakdown.loss.traffic += connection.latency.wire.take_stats(client.other());
 }
 
 /// The phase of the pause before a request: the client's own delay if it had records to handle, or else idle time.
@@ -363,21 +362,51 @@ struct FinishedExchange<'a> {
     latency: &'a ExchangeLatency,
     fetch_config: FetchConfig,
     outcome: ResponseOutcome,
+    /// The segments from the client since the previous exchange.
+    sent: SegmentStats,
+    received: SegmentStats,
+    stall_frames: StallFrames,
 }
 
 impl FinishedExchange<'_> {
+    /// Adds the exchange to the sums of the whole capture, and to those of its client's window and slow period.
+    fn add_to_sums(&self, key: BreakdownKey, has_response: bool, tracker: &LatencyTracker, latency: &mut LatencyState) {
+        let total = latency
+            .breakdowns
+            .get_or_insert_with(key, || LatencyBreakdown::new(self.last_pdu));
+        self.add_to_breakdown(total, tracker);
+        if key.role == ConnectionRole::Cluster {
+            return;
+        }
+
+        let has_pattern = has_response && !is_fetch_api(self.api);
+        if has_pattern {
+            self.add_to_patterns(latency.patterns.entry(key.client), tracker);
+        }
+        for sums in latency.windows.sums_of(key.client, self.last_pdu) {
+            if let Some(breakdown) = sums.breakdown_for(key, self.last_pdu) {
+                self.add_to_breakdown(breakdown, tracker);
+                // The pause before the first request may have begun long before the window.
+                if breakdown.exchanges.count == 1 {
+                    breakdown.phases = self.latency.during;
+                }
+            }
+            if has_pattern {
+                self.add_to_patterns(&mut sums.patterns, tracker);
+            }
+        }
+    }
+
     /// Adds the exchange to its breakdown. `tracker` must still have the API key of the previous exchange.
-    fn add_to_breakdown(&self, breakdown: &mut LatencyBreakdown, tracker: &mut LatencyTracker) {
-        let client = self.client_side;
-        let broker = client.other();
+    fn add_to_breakdown(&self, breakdown: &mut LatencyBreakdown, tracker: &LatencyTracker) {
         breakdown.exchanges.record(self.last_pdu);
         breakdown.phases.add(&self.latency.before);
         breakdown.phases.add(&self.latency.during);
         breakdown.round_trip = tracker.round_trip().or(breakdown.round_trip);
         breakdown.has_worked |= is_workload_api(self.api);
-        breakdown.sent += tracker.wire.take_stats(client);
-        breakdown.received += tracker.wire.take_stats(broker);
-        breakdown.stall_frames.take_from(&mut tracker.wire.stall_frames, client);
+        breakdown.sent += self.sent;
+        breakdown.received += self.received;
+        breakdown.stall_frames.add_from(&self.stall_frames, self.client_side);
 
         if let Some(slowest) = self.outcome.slowest_follower {
             breakdown.record_follower_wait(slowest.follower, self.latency.during[Phase::SlowFollower]);

@@ -1,5 +1,6 @@
 //! The progress of each consumer and producer in each partition.
 
+mod acknowledged;
 pub(crate) mod appends;
 pub(crate) mod lags;
 pub(crate) mod log_end;
@@ -11,11 +12,12 @@ pub mod update_accounts;
 pub(crate) mod update_progress;
 
 use kraft_protocol::decode::{Codec, records, schema_registry};
-use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
+use kraft_protocol::util::{BoundedMap, Cache, ConnectionId, Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
 
 use crate::facts::{ClientKey, FetchedPartition, PartitionKey, TopicPartition};
 use crate::group::{LagSample, LagTrend};
 use crate::occurrences::{RepeatedOffset, UsualDelay};
+use crate::partition::acknowledged::AcknowledgedOffsets;
 use crate::partition::appends::Appends;
 use crate::partition::lags::FetchLags;
 use crate::partition::log_end::LogEnds;
@@ -27,6 +29,8 @@ use crate::thresholds::{MIN_OUTAGE_TIME, NOTICEABLE_DELAY, REPEATED};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
 const MAX_PAIRS: usize = 200_000;
+/// The maximum number of partitions whose offsets are compared across producers.
+const MAX_ACKNOWLEDGED: usize = 20_000;
 
 /// The state of all topics and partitions, and of their producers and consumers.
 #[derive(Debug, Default)]
@@ -47,6 +51,8 @@ pub struct PartitionState {
     evicted_rejections: u64,
     /// The end offsets of partitions, according to ListOffsets and Produce responses.
     pub log_ends: LogEnds,
+    /// The acknowledged offsets of each partition, from all producers. They are only kept for a report.
+    pub(crate) acknowledged: Cache<TopicPartition, AcknowledgedOffsets, MAX_ACKNOWLEDGED>,
     /// The partitions whose log was truncated.
     pub truncations: Truncations,
     /// The replicas and the ISR of each partition.
@@ -90,6 +96,7 @@ pub(crate) type Truncations = BoundedMap<TopicPartition, Truncation, MAX_PAIRS>;
 /// Evidence that a partition ends before offsets that a client had already consumed or produced.
 #[derive(Clone, Copy, Debug)]
 pub struct Truncation {
+    /// The client that has got the response `reached_in`.
     pub client: ClientKey,
     /// The offset that the log had reached at least, before the truncation.
     pub from: i64,
@@ -97,27 +104,63 @@ pub struct Truncation {
     pub to: i64,
     /// The response that shows `from`.
     pub reached_in: PduRef,
-    /// Whether that response has acknowledged records with `acks=1`.
-    pub is_acks_1: bool,
+    /// Whether both responses acknowledge produced records. Otherwise, they are Fetch responses.
+    pub is_of_appends: bool,
+    /// The producer that has used `acks=1` for either append. If two leaders are active, the later one may be lost.
+    pub acks_1_client: Option<ClientKey>,
     /// The response that shows the truncation.
     pub response: PduRef,
     /// The servers that have reported `from` and `to`. They may be in two clusters that have a topic with the same name.
     /// `None` if it is one server, or if a topic id identifies the partition.
     pub servers: Option<[Endpoint; 2]>,
-    /// Whether the first of the `servers` has gone on with its own offsets, so that nothing was truncated.
-    pub has_two_logs: bool,
+    /// Whether the `servers` have the same partition.
+    pub logs: Logs,
+}
+
+/// The number of logs behind the offsets that two servers report for a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Logs {
+    /// The servers were known as different brokers of one cluster.
+    One,
+    /// The first server has gone on with its own offsets, so that nothing was truncated.
+    Two,
+    /// Neither is known.
+    Unknown,
 }
 
 impl Truncation {
+    /// The truncation that a later append shows by reusing an offset. Each append comes with its producer.
+    fn between(
+        (client, earlier): (ClientKey, LastAppend),
+        (later_client, later): (ClientKey, LastAppend),
+    ) -> Truncation {
+        Truncation {
+            client,
+            from: earlier.offset.saturating_add(1),
+            to: later.offset,
+            reached_in: earlier.response,
+            is_of_appends: true,
+            acks_1_client: if earlier.is_acks_1 {
+                Some(client)
+            } else {
+                later.is_acks_1.then_some(later_client)
+            },
+            response: later.response,
+            servers: (earlier.server != later.server).then_some([earlier.server, later.server]),
+            logs: Logs::Unknown,
+        }
+    }
+
     /// Records a later append. If the former leader soon continues at its old offsets, the two servers have separate
     /// logs: it cannot have truncated its log, caught up and become the leader again in so short a time.
     pub(crate) fn record_append(&mut self, append: LastAppend) {
         let is_at_former_leader = self.servers.is_some_and(|[former, _]| former == append.server);
-        if is_at_former_leader
+        if self.logs == Logs::Unknown
+            && is_at_former_leader
             && append.offset >= self.from
             && append.response.time - self.response.time < MIN_OUTAGE_TIME
         {
-            self.has_two_logs = true;
+            self.logs = Logs::Two;
         }
     }
 }

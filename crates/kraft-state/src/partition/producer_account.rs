@@ -7,8 +7,10 @@ use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 use kraft_protocol::decode::records::BatchHeader;
+use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::util::{BoundedMap, ConnectionId, PduId, PduRef};
 
+use super::acknowledged::AcknowledgedOffsets;
 use super::reader_account::sum;
 use crate::connection::Connections;
 use crate::facts::produce::expects_response;
@@ -20,6 +22,9 @@ const MAX_ACCOUNTS: usize = 128_000;
 /// The maximum number of unacknowledged batches in one account. Most producers have up to five in flight.
 const MAX_OPEN_BATCHES: usize = 256;
 
+/// The errors of a leader that has appended the records, and has waited for its followers in vain (`DelayedProduce`).
+const AFTER_APPEND: [i64; 2] = [code("REQUEST_TIMED_OUT"), code("NOT_ENOUGH_REPLICAS_AFTER_APPEND")];
+
 /// The records of one request for one partition, until they are acknowledged or sent again.
 #[derive(Clone, Debug)]
 pub struct OpenBatch {
@@ -29,12 +34,22 @@ pub struct OpenBatch {
     pub records: u32,
     /// The timestamps of the records in milliseconds. `None` in message formats 0 and 1.
     pub timestamps: Option<RangeInclusive<i64>>,
-    /// The error code and the response, if the broker has rejected the records.
-    pub rejection: Option<(i64, PduRef)>,
-    /// Whether the broker has acknowledged the records, but so late that the producer may have given up.
-    is_acknowledged: bool,
-    /// Whether the broker had already closed the connection, so that it has not read the records.
-    is_too_late: bool,
+    outcome: Outcome,
+    /// What another broker had acknowledged when the records were sent. They must get a higher offset.
+    before: Option<Box<AcknowledgedOffsets>>,
+}
+
+/// What has become of a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Outcome {
+    /// The batch has no response.
+    Pending,
+    /// The broker had already closed the connection, so it has not read the records.
+    Unread,
+    /// The broker has acknowledged the records, but so late that the producer may have given up.
+    Acknowledged,
+    /// The response has this error code.
+    Failed(i64, PduRef),
 }
 
 /// The numbers of records that a producer has sent to one partition.
@@ -53,6 +68,8 @@ pub struct ProducerAccount {
     last_given_up: Option<PduId>,
     /// The records that may be in the log twice.
     duplicated: u64,
+    /// The highest producer id and sequence number so far. A batch that does not exceed them may be a retry.
+    last_sequence: Option<(i64, i32)>,
     /// The batches that may be sent again, oldest first.
     pub open: VecDeque<OpenBatch>,
 }
@@ -81,6 +98,7 @@ impl ProducerAccount {
             last_acknowledged: None,
             last_given_up: None,
             duplicated: 0,
+            last_sequence: None,
             open: VecDeque::new(),
         }
     }
@@ -93,6 +111,7 @@ impl ProducerAccount {
         self.last_acknowledged = self.last_acknowledged.max(other.last_acknowledged);
         self.last_given_up = self.last_given_up.max(other.last_given_up);
         self.duplicated += other.duplicated;
+        self.last_sequence = self.last_sequence.max(other.last_sequence);
         self.open.extend(other.open);
         self.open.make_contiguous().sort_by_key(|batch| batch.request.pdu);
     }
@@ -103,6 +122,7 @@ impl ProducerAccount {
         target: TopicPartition,
         sent: &PartitionEntry,
         request: &Facts,
+        before: Option<Box<AcknowledgedOffsets>>,
         connections: &Connections,
     ) -> Option<Duplicates> {
         let records = sent.record_count();
@@ -113,14 +133,22 @@ impl ProducerAccount {
             return None;
         }
 
+        let header = sent.first_batch();
+        let sequence = header.as_ref().and_then(BatchHeader::sequence);
+        // An idempotent retry gets the offset of its first attempt.
+        let needs_new_offset = header.is_some() && (sequence.is_none() || sequence > self.last_sequence);
+        self.last_sequence = self.last_sequence.max(sequence);
         let batch = OpenBatch {
             request: request.pdu_ref(),
             connection: request.connection,
             records,
-            timestamps: sent.first_batch().as_ref().and_then(timestamp_range),
-            rejection: None,
-            is_acknowledged: false,
-            is_too_late: request.is_too_late,
+            timestamps: header.as_ref().and_then(timestamp_range),
+            outcome: if request.is_too_late {
+                Outcome::Unread
+            } else {
+                Outcome::Pending
+            },
+            before: before.filter(|_| needs_new_offset),
         };
         let earlier = self.take_repeated(&batch, connections);
         while self.open.len() >= MAX_OPEN_BATCHES {
@@ -134,12 +162,7 @@ impl ProducerAccount {
         });
 
         let earlier = earlier?;
-        if earlier.is_too_late || request.is_too_late {
-            return None;
-        }
-        let has_producer_id = sent.first_batch().and_then(|header| header.producer_id()).is_some();
-        let has_arrived = connections.get(earlier.connection).is_closed_after_requests();
-        if earlier.rejection.is_some() || has_producer_id || !(earlier.is_acknowledged || has_arrived) {
+        if request.is_too_late || sequence.is_some() || !earlier.may_be_appended(connections) {
             return None;
         }
         self.duplicated += u64::from(earlier.records);
@@ -170,12 +193,12 @@ impl ProducerAccount {
                 .as_ref()
                 .is_some_and(|range| timestamps.contains(range.start()));
             let is_alike = earlier.connection == repeated.connection
-                && earlier.rejection.is_some() == repeated.rejection.is_some();
+                && earlier.rejection().is_some() == repeated.rejection().is_some();
             if index == first || (is_included && is_alike) {
                 let records = earlier.records.min(batch.records - repeated.records);
                 earlier.records -= records;
                 repeated.records += records;
-                if earlier.rejection.is_none() {
+                if earlier.rejection().is_none() {
                     self.last_given_up = self.last_given_up.max(Some(earlier.request.pdu));
                 }
             }
@@ -187,6 +210,12 @@ impl ProducerAccount {
     /// Whether the producer has sent the records of a request again, instead of waiting for its response.
     pub(crate) fn has_given_up(&self, request: PduId) -> bool {
         Some(request) <= self.last_given_up && self.open.iter().all(|batch| batch.request.pdu != request)
+    }
+
+    /// What another broker had acknowledged when the records of a `request` were sent.
+    pub(super) fn acknowledged_before(&self, request: PduId) -> Option<AcknowledgedOffsets> {
+        let batch = self.open.iter().find(|batch| batch.request.pdu == request)?;
+        batch.before.as_deref().copied()
     }
 
     /// Counts the result for a request. A response that comes too late still proves that the records were appended.
@@ -202,27 +231,48 @@ impl ProducerAccount {
         if error == 0 {
             self.acknowledged = self.acknowledged.map(|count| count + told);
             self.last_acknowledged = Some(request);
-            self.open[index].is_acknowledged = true;
+            self.open[index].outcome = Outcome::Acknowledged;
             if !response.is_too_late && response.now - self.open[index].request.time < LATE_RESPONSE {
                 self.open.remove(index);
             }
             self.open
-                .retain(|batch| batch.rejection.is_some() || response.now - batch.request.time < WINDOW);
+                .retain(|batch| batch.rejection().is_some() || response.now - batch.request.time < WINDOW);
         } else {
             self.failed = self.failed.map(|count| count + told);
-            self.open[index].rejection = Some((error, response.pdu_ref()));
+            self.open[index].outcome = Outcome::Failed(error, response.pdu_ref());
         }
     }
 }
 
 impl OpenBatch {
+    /// The error code and the response, if the batch has failed.
+    pub const fn rejection(&self) -> Option<(i64, PduRef)> {
+        match self.outcome {
+            Outcome::Failed(code, response) => Some((code, response)),
+            _ => None,
+        }
+    }
+
+    /// Whether the records have reached the broker, and nothing shows that it has left them out of its log.
+    fn may_be_appended(&self, connections: &Connections) -> bool {
+        match self.outcome {
+            Outcome::Pending => connections.get(self.connection).is_closed_after_requests(),
+            Outcome::Unread => false,
+            Outcome::Acknowledged => true,
+            Outcome::Failed(code, _) => AFTER_APPEND.contains(&code),
+        }
+    }
+
     /// Whether the first record of a `later` batch is one of this batch.
     fn starts(&self, later: &OpenBatch, connections: &Connections) -> bool {
         let (Some(own), Some(other)) = (&self.timestamps, &later.timestamps) else {
             return false;
         };
-        if self.rejection.is_some() {
-            return own.contains(other.start());
+        match self.outcome {
+            // The next batch may begin in the millisecond in which this one ends, and must not count as a duplicate.
+            Outcome::Failed(code, _) if AFTER_APPEND.contains(&code) => return own.start() == other.start(),
+            Outcome::Failed(..) => return own.contains(other.start()),
+            _ => {}
         }
         // Two producers with the same client id may create records in the same millisecond.
         let is_given_up =

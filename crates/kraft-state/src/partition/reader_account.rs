@@ -5,6 +5,7 @@ use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, OffsetRange
 use smallvec::SmallVec;
 
 use super::ConsumedPartition;
+use crate::NodeId;
 use crate::facts::{AcquiredRecords, ClientKey, FetchedPartition, PartitionKey, TopicPartition};
 use crate::occurrences::Occurrences;
 use crate::thresholds::MANY_DELIVERIES;
@@ -20,7 +21,7 @@ pub enum ReaderId {
     /// A client that reads with Fetch.
     Consumer(ClientKey),
     /// A follower, or a node that reads the metadata log, by its `node.id`.
-    Replica(i32),
+    Replica(NodeId),
     /// A share group (KIP-932), by its group id.
     ShareGroup(Name),
 }

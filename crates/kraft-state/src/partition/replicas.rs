@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameTable, PduRef, TimeDelta, Timestamp};
 
-use crate::endpoint::hosts::HostFacts;
 use crate::facts::{BrokerIds, Facts, IsrUpdate, NO_LEADER, TopicPartition};
 use crate::occurrences::Occurrences;
 use crate::thresholds::METADATA_AGE;
+use crate::{ClusterKey, NodeId, State};
 
 /// The maximum number of replicated partitions that are stored, and of deleted topics.
 const MAX_PARTITIONS: usize = 200_000;
@@ -36,19 +36,21 @@ pub(crate) struct IsrReport {
     source: IsrSource,
     pub(crate) at: PduRef,
     server: Endpoint,
+    cluster: ClusterKey,
     /// Whether this is a Metadata or AlterPartition response, or such a response has listed several replicas before.
     /// The metadata log's changes alone do not say which replicas a partition should have.
     pub(crate) knows_replicas: bool,
 }
 
 impl IsrReport {
-    /// Describes a response. `hosts` are the facts about its server.
-    pub(crate) fn new(source: IsrSource, response: &Facts, hosts: HostFacts) -> IsrReport {
+    /// Describes a response.
+    pub(crate) fn new(source: IsrSource, response: &Facts, state: &State) -> IsrReport {
         IsrReport {
             source,
             at: response.pdu_ref(),
             server: response.server,
-            knows_replicas: source != IsrSource::Log || hosts.knows_replicas,
+            cluster: state.cluster_at(response.server),
+            knows_replicas: source != IsrSource::Log || state.host_facts(response.server.host).knows_replicas,
         }
     }
 }
@@ -202,7 +204,7 @@ pub struct ReplicaSets {
     /// The ids of the topics that were deleted.
     pub deleted: BoundedMap<[u8; 16], (), MAX_PARTITIONS>,
     /// The time at which each broker was last seen to have returned to an ISR.
-    returned_at: Cache<i32, Timestamp, MAX_SHRUNK>,
+    returned_at: Cache<NodeId, Timestamp, MAX_SHRUNK>,
 }
 
 impl ReplicaSets {
@@ -226,11 +228,12 @@ impl ReplicaSets {
             return None;
         }
         for replica in &mut partition.out_of_sync {
+            let node = report.cluster.node(replica.broker);
             let last_seen = replica.occurrences.last.time;
             let is_outdated = replica.source == IsrSource::Metadata && report.at.time - last_seen > METADATA_AGE;
             if update.isr.as_ref().is_some_and(|isr| isr.contains(&replica.broker)) {
-                self.returned_at.insert(replica.broker, report.at.time);
-            } else if is_outdated && self.returned_at.get(&replica.broker) > Some(&last_seen) {
+                self.returned_at.insert(node, report.at.time);
+            } else if is_outdated && self.returned_at.get(&node) > Some(&last_seen) {
                 // The broker has been back in other partitions, so this may be another outage.
                 replica.occurrences = Occurrences::empty_at(report.at);
             }

@@ -3,6 +3,7 @@
 use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE};
 use kraft_protocol::util::PduId;
 
+use super::acknowledged;
 use super::producer_account::{Duplicates, ProducerAccount};
 use super::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
 use crate::facts::{Facts, FetchedPartition, PartitionEntry};
@@ -33,14 +34,15 @@ pub fn apply(facts: &Facts, state: &mut State) {
 fn on_sent(partition: &PartitionEntry, request: &Facts, state: &mut State) -> Option<Duplicates> {
     let target = partition.target(&state.names)?;
     let key = (request.client, target);
+    let before = acknowledged::at_other_server(target, request, state);
     if let Some((_, evicted)) = state.partitions.producer_accounts.evict_if_full(&key) {
-        state.partitions.evicted_rejections += u64::from(evicted.open.iter().any(|batch| batch.rejection.is_some()));
+        state.partitions.evicted_rejections += u64::from(evicted.open.iter().any(|batch| batch.rejection().is_some()));
     }
     let account = state
         .partitions
         .producer_accounts
         .get_or_insert_with(key, ProducerAccount::new);
-    account.add_batch(target, partition, request, &state.connections)
+    account.add_batch(target, partition, request, before, &state.connections)
 }
 
 /// Counts a result in the response to the Produce `request`.
@@ -53,8 +55,12 @@ fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state
     };
     if account.has_given_up(request) {
         state.partitions.appends.given_up.insert(request);
-    } else {
-        account.add_result(request, partition.error.into(), response);
+        return;
+    }
+    let before = account.acknowledged_before(request);
+    account.add_result(request, partition.error.into(), response);
+    if let (Some(offset), false) = (partition.base_offset(), response.is_too_late) {
+        acknowledged::on_append(target, offset, before, response, state);
     }
 }
 
@@ -65,7 +71,13 @@ fn on_fetched(partition: &PartitionEntry, response: &Facts, state: &mut State) {
     };
     let connection = state.connection(response.connection);
     let reader = match connection.fetch.config.replica_id {
-        Some(id) => ReaderId::Replica(id),
+        Some(id) => {
+            let cluster = connection
+                .fetch
+                .cluster
+                .get_or_init(|| state.cluster_at(response.server));
+            ReaderId::Replica(cluster.node(id))
+        }
         None if connection.is_from_node() => return,
         None => ReaderId::Consumer(response.client),
     };

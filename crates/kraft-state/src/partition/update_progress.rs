@@ -6,7 +6,7 @@ use kraft_protocol::views::{ListOffsetsRequest, ListOffsetsResponse, OffsetFetch
 use smallvec::SmallVec;
 
 use super::log_end::EndSample;
-use super::{LastAppend, LastFetch, PendingResume, ProducedPartition, TransactionStart, Truncation};
+use super::{LastAppend, LastFetch, Logs, PendingResume, ProducedPartition, TransactionStart, Truncation};
 use crate::client::FetchHistory;
 use crate::facts::{
     ChangeSubject, ChangeValue, ClientKey, Facts, FetchedPartition, PartitionEntry, PendingCommit, ProduceInfo,
@@ -160,10 +160,11 @@ fn record_truncation(facts: &Facts, last: LastFetch, fetched: &FetchedPartition,
         from: last.next_offset,
         to: fetched.end_offset,
         reached_in: last.response,
-        is_acks_1: false,
+        is_of_appends: false,
+        acks_1_client: None,
         response: facts.pdu_ref(),
         servers: if is_one_log { None } else { Some([former, facts.server]) },
-        has_two_logs: false,
+        logs: Logs::Unknown,
     };
     state
         .partitions
@@ -622,17 +623,7 @@ fn compare_appends(
     let is_truncated = is_emptied || previous.is_truncated_by(append);
 
     if is_truncated && previous.response.time > state.endpoints.cluster_view(append.server).topic_deleted_at {
-        let servers = [previous.server, append.server];
-        let truncation = Truncation {
-            client,
-            from: previous.offset.saturating_add(1),
-            to: append.offset,
-            reached_in: previous.response,
-            is_acks_1: previous.is_acks_1,
-            response: append.response,
-            servers: (previous.server != append.server).then_some(servers),
-            has_two_logs: false,
-        };
+        let truncation = Truncation::between((client, previous), (client, append));
         state.partitions.truncations.get_or_insert_with(target, || truncation);
     } else if !state.partitions.truncations.is_empty() {
         if let Some(truncation) = state.partitions.truncations.get_mut(&target) {

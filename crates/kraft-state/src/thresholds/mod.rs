@@ -121,8 +121,14 @@ pub const CLOSE_AFTER_REJECTION: TimeDelta = TimeDelta::from_millis(100);
 /// The minimum duration of traffic from which performance is judged. A shorter period only shows a client's startup.
 pub const SHORTEST_BREAKDOWN: TimeDelta = TimeDelta::from_secs(2);
 
-/// The round-trip time from which a broker counts as far away. With a shorter round trip, neither a small socket buffer
-/// nor Nagle's algorithm costs much.
+/// The length of the windows in which performance is judged, in addition to the whole capture.
+pub(crate) const LATENCY_WINDOW: TimeDelta = TimeDelta::from_secs(10);
+
+/// A slow period in an otherwise healthy capture counts if it lasts this long. A single slow window is a hiccup.
+pub const MIN_SLOW_PERIOD: TimeDelta = TimeDelta::from_secs(15);
+
+/// The round-trip time from which a broker counts as far away. With a shorter round trip, a small socket buffer
+/// costs little.
 pub const FAR: TimeDelta = TimeDelta::from_millis(5);
 
 /// The number of occurrences from which something counts as the regular behavior of a client.

@@ -246,11 +246,8 @@ fn late_heartbeat(context: &Context) -> Option<(PduId, SessionEnd)> {
         return None;
     }
     // A controller that restarts starts new sessions, so no broker is fenced.
-    let was_cut_off = state
-        .host_facts(facts.server.host)
-        .cut_off_at
-        .is_some_and(|cut_off_at| cut_off_at > history.last.time);
-    match state.session_end(heartbeat.cluster, &history)? {
+    let was_cut_off = state.activity_in(context.cluster()).cut_off_at > Some(history.last.time);
+    match state.session_end(heartbeat.cluster, &history, facts.now)? {
         SessionEnd::TimedOut(_) if was_cut_off => None,
         end => Some((request, end)),
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use kraft_protocol::util::Timestamp;
 use kraft_state::facts::{NO_LEADER, TopicPartition};
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, METADATA_AGE, MIN_SUSTAINED_TIME, WINDOW};
 use kraft_state::{ClusterKey, IsrSource, MAX_BROKERS, NodeId, OutOfSyncReplica, PartitionChange, ShrunkIsr, State};
@@ -102,7 +103,9 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
 pub(super) fn on_caught_up(change: &PartitionChange, context: &Context, out: &mut Recorder) {
     for replica in &change.caught_up {
         let node = context.cluster().node(replica.broker);
-        if !has_dropped_out(node, replica, context.state) || context.state.has_announced_shutdown(node) {
+        if !has_dropped_out(node, replica, context.facts.now, context.state)
+            || context.state.has_announced_shutdown(node)
+        {
             continue;
         }
         let text = say!(
@@ -202,7 +205,9 @@ fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (NodeId, Failure)>
         for &replica in &partition.out_of_sync {
             let node = cluster.node(replica.broker);
             let is_known = brokers.contains_key(&node);
-            if (brokers.len() == MAX_BROKERS && !is_known) || !has_dropped_out(node, &replica, state) {
+            if (brokers.len() == MAX_BROKERS && !is_known)
+                || !has_dropped_out(node, &replica, state.end_of(cluster).time, state)
+            {
                 continue;
             }
             let absences = brokers.entry(node).or_insert(Absences {
@@ -245,17 +250,17 @@ fn out_of_sync(id: i32, absences: &Absences) -> Failure {
 }
 
 /// Whether the capture shows that a replica has been behind for long, and still is.
-fn has_dropped_out(node: NodeId, replica: &OutOfSyncReplica, state: &State) -> bool {
+fn has_dropped_out(node: NodeId, replica: &OutOfSyncReplica, now: Timestamp, state: &State) -> bool {
     let seen = replica.occurrences;
     let is_lasting = match replica.source {
         // A leader only removes a follower that has not caught up for `replica.lag.time.max.ms`.
         IsrSource::AlterPartition => true,
-        IsrSource::Log => state.silence_since(seen.first.time) >= MAX_NORMAL_WAIT,
-        IsrSource::Metadata => seen.duration() >= MAX_NORMAL_WAIT && state.now - seen.last.time <= METADATA_AGE,
+        IsrSource::Log => state.capture.clock.observed_time(seen.first.time, now) >= MAX_NORMAL_WAIT,
+        IsrSource::Metadata => seen.duration() >= MAX_NORMAL_WAIT && now - seen.last.time <= METADATA_AGE,
     };
     // After a planned restart, a broker has to copy all that it has missed.
     let record = state.cluster.brokers.all.get(&node);
     let mut restarts = record.into_iter().flat_map(|record| &record.restarts);
-    let is_catching_up = restarts.any(|restart| seen.first.time <= restart.ended && state.now - restart.ended < WINDOW);
+    let is_catching_up = restarts.any(|restart| seen.first.time <= restart.ended && now - restart.ended < WINDOW);
     replica.is_lost && is_lasting && !is_catching_up
 }

@@ -314,20 +314,21 @@ fn duplicate(context: &Context) -> Finding {
             .citing(proof)
             .shown_by(Citation::of_all(heartbeat, reason));
     }
-    // After a restart, a broker may have another address, but its listener stays the same.
+    // After a restart, a broker may have another address, but its listener usually stays the same.
     let Some((other, seen)) = holder.filter(|(other, _)| other.listener.is_known() && here.listener.is_known()) else {
         let cause = say!("node.id {id} is taken", id).symptom();
         return DUPLICATE_REGISTRATION.at(place, cause, taken);
     };
+    let has_exited = context.broker.is_some_and(|broker| broker.disconnected.is_some());
     let cause = match twins::pair([here.listener, other.listener]) {
-        Some([one, other]) => say!(
+        Some([one, other]) if !has_exited => say!(
             "Two brokers {LIKELY}have node.id {id}: {one} and {other}",
             LIKELY,
             id,
             one,
             other
         ),
-        None => say!("Broker {id} has {LIKELY}restarted", LIKELY, id),
+        _ => say!("Broker {id} has {LIKELY}restarted", LIKELY, id),
     };
     DUPLICATE_REGISTRATION.at(place, cause.likely(), taken).citing(seen)
 }

@@ -16,8 +16,9 @@ rules! {
     /// Fires when BrokerRegistration responses or the metadata log show one broker id being registered with a new
     /// incarnation id repeatedly within minutes. Several intended restarts in quick succession count, too.
     problem BROKER_RESTARTS = "broker_restarts", "Broker keeps restarting";
-    /// Fires when a newly registered broker begins a controlled shutdown immediately after it is first unfenced. A
-    /// single occurrence may be intended: a broker that is told to stop during startup completes its startup first.
+    /// Fires when a newly registered broker begins a controlled shutdown immediately after it is first unfenced, and
+    /// none of its listeners was seen responding.
+    /// A single occurrence may be intended: a broker that is told to stop during startup completes its startup first.
     problem BROKER_STOPS_AFTER_START = "broker_stops_after_start", "Broker shuts down right after startup";
     /// Fires when several successive processes of one broker register, and none of them is seen to run for long or to
     /// end in a regular controlled shutdown. A single restart counts only if neither process was last seen running.
@@ -90,7 +91,7 @@ fn explain_loop(node: NodeId, starts: Occurrences<PduRef>, state: &State, out: &
         return;
     };
     let stages: Vec<Stage> = processes.iter().map(|process| process.stage).collect();
-    if last.has_done_its_work(state.now) || !is_loop(&stages, starts.count) {
+    if last.has_done_its_work(state.end_of(node.cluster).time) || !is_loop(&stages, starts.count) {
         return;
     }
 

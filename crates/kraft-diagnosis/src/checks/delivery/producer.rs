@@ -19,8 +19,8 @@ use crate::{
 
 rules! {
     /// Fires when a producer resends a batch without a producer id, recognized by its record timestamps, although the
-    /// first attempt reached the server and was not seen to be rejected. This is harmless if consumers tolerate
-    /// duplicates.
+    /// first attempt reached the server and was not rejected before the append. REQUEST_TIMED_OUT and
+    /// NOT_ENOUGH_REPLICAS_AFTER_APPEND come after it. This is harmless if consumers tolerate duplicates.
     problem RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice";
     /// Fires when a batch is rejected with a non-retriable error other than OUT_OF_ORDER_SEQUENCE_NUMBER or
     /// UNKNOWN_PRODUCER_ID, is not seen again, and the producer has later records for that partition acknowledged. The
@@ -31,7 +31,7 @@ rules! {
     /// the capture. DeleteRecords or `retention.bytes` can have the same effect.
     problem RECORDS_EXPIRED = "records_expired", "Records were produced and then deleted during the capture";
     /// Fires when a producer resends a batch that has no producer id, although the first attempt reached the server and
-    /// was not seen to be rejected, as in `records_duplicated`. This is harmless if consumers tolerate duplicates.
+    /// may have been appended, as in `records_duplicated`. This is harmless if consumers tolerate duplicates.
     cause RETRY_WITHOUT_IDEMPOTENCE = "retry_without_idempotence", "Producer retries without idempotence";
     /// Fires when a producer's first successful Produce request for a partition begins with a batch older than the
     /// default `retention.ms`, and either its timestamp looks like seconds instead of milliseconds, or the records are
@@ -53,7 +53,7 @@ pub(super) fn on_duplicates(context: &Context, duplicates: &Duplicates, out: &mu
     let Duplicates { target, records, since } = *duplicates;
     let client = context.facts.client;
     let text = say!(
-        "{who} sent {records} to {target} again although the first attempt was not rejected, so they may be written twice",
+        "{who} sent {records} to {target} again although the first attempt may have been appended, so they may be written twice",
         who = the_client(client),
         records = counted(records, "record"),
         target
@@ -69,7 +69,7 @@ pub(super) fn on_duplicates(context: &Context, duplicates: &Duplicates, out: &mu
         target
     );
     let remedy =
-        "Enable idempotence (`enable.idempotence`), and find out why the first attempt got no response in time";
+        "Enable idempotence (`enable.idempotence`), and find out why the first attempt was not acknowledged in time";
     out.failure(Component::Producer(client, target), failure)
         .because(RETRY_WITHOUT_IDEMPOTENCE.says(cause, remedy).about(target));
 }
@@ -101,7 +101,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 fn check_dropped((client, target): (ClientKey, TopicPartition), account: &ProducerAccount, out: &mut Finalizer) {
     let mut records_by_code: HashMap<i64, u64> = HashMap::default();
     for batch in &account.open {
-        let Some((code, response)) = batch.rejection else {
+        let Some((code, response)) = batch.rejection() else {
             continue;
         };
         let is_fatal = client_reaction(PRODUCE_REQUEST.key, code) == ClientReaction::Fatal;

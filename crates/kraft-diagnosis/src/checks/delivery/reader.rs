@@ -6,7 +6,7 @@
 use kraft_protocol::util::PduRef;
 use kraft_state::facts::TopicPartition;
 use kraft_state::thresholds::{MANY_DELIVERIES, MAX_NORMAL_WAIT, STALE};
-use kraft_state::{ReaderChange, ReaderId, ReaderKey, Rewind};
+use kraft_state::{NodeId, ReaderChange, ReaderId, ReaderKey, Rewind};
 
 use crate::checks::context::Context;
 use crate::checks::words::{consumer, counted};
@@ -174,7 +174,7 @@ pub(super) fn offset_in(target: TopicPartition, offset: i64) -> Sentence {
 fn subject(reader: ReaderId) -> Sentence {
     match reader {
         ReaderId::Consumer(client) => consumer(client),
-        ReaderId::Replica(id) => say!("Node {id}", id),
+        ReaderId::Replica(NodeId { id, .. }) => say!("Node {id}", id),
         ReaderId::ShareGroup(group) => say!("Share group {group}", group),
     }
 }

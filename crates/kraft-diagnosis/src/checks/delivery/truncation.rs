@@ -2,24 +2,28 @@
 
 use foldhash::HashSet;
 use kraft_protocol::util::{Endpoint, Name, PduRef};
-use kraft_state::State;
 use kraft_state::facts::TopicPartition;
+use kraft_state::{Logs, State, Truncation};
 
 use crate::checks::context::Context;
 use crate::checks::words::the_client;
 use crate::{
-    Circumstance, Component, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, measured, rules, say,
+    Circumstance, Component, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, Sentence, measured,
+    rules, say,
 };
 
 rules! {
-    /// Fires when a Fetch response shows a partition ending below offsets the consumer had already received, or Produce
-    /// responses reuse acknowledged offsets after a leader change. It also fires when a follower that may have been in
+    /// Fires when a Fetch response shows a partition ending below offsets the consumer had already received, or a broker
+    /// assigns an offset that another one has acknowledged. It also fires when a follower that may have been in
     /// sync is told to truncate after an unclean election. An uncaptured topic re-creation can look the same.
     problem LOG_TRUNCATED = "log_truncated", "Partition has lost records at the end of its log";
     /// Fires when the capture shows an unclean leader election for a partition, and under that leader the log ends
     /// below an offset it had reached, or a follower that may have been in the ISR is told to truncate.
     cause LOST_IN_UNCLEAN_ELECTION = "lost_in_unclean_election", "Records were lost in an unclean election";
 }
+
+const CHECK_DURABILITY: &str = "Unless the topic was deleted and created again, check that \
+    unclean.leader.election.enable is false, and check min.insync.replicas and acks";
 
 /// Records the followers that are told to drop the end of their log (KIP-595). That is normal after a clean change
 /// of the leader, where it only affects records that were never committed.
@@ -61,7 +65,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for (target, truncation) in state.partitions.truncations.iter() {
         // Partitions in two clusters have offsets of their own.
         let client = state.clients.get(truncation.client);
-        if truncation.has_two_logs || client.is_some_and(|client| client.other_cluster.is_some()) {
+        if truncation.logs == Logs::Two || client.is_some_and(|client| client.other_cluster.is_some()) {
             continue;
         }
         let election = state
@@ -86,20 +90,39 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
             let remedy = "The capture does not show that both are in the same cluster. If they are, records were \
                 lost: check that unclean.leader.election.enable is false, and check min.insync.replicas and acks";
             failure = failure.saying(text, remedy).given(Circumstance::PartialView);
-        } else if truncation.is_acks_1 {
-            let text = say!(
-                "Partition {target} lost at least one acknowledged record at a leader change: it had reached offset {from}, and then ended at {to}. {who} used acks=1",
-                target,
-                from = measured(truncation.from),
-                to = measured(truncation.to),
-                who = the_client(truncation.client)
-            );
-            let remedy = "Use acks=all. With acks=1, even a clean leader change can lose the latest records";
+        } else if let (Some(servers), true) = (truncation.servers, truncation.is_of_appends) {
+            let (text, remedy) = describe_reuse(target, truncation, servers);
             failure = failure.saying(text, remedy);
         }
         out.failure(Component::Partition(target), failure)
             .because(election.map(|election| unclean_election(election.leader, target, truncation.to, true)));
     }
+}
+
+/// The text and the remedy for offsets that two brokers have assigned. If both act as the leader, the capture may not show
+/// whose records are lost.
+fn describe_reuse(
+    target: TopicPartition,
+    truncation: &Truncation,
+    [first, second]: [Endpoint; 2],
+) -> (Sentence, &'static str) {
+    let text = say!(
+        "Partition {target} lost at least one acknowledged record: {first} had acknowledged offset {from}, and then {second} assigned offset {to}{acks}",
+        target,
+        first,
+        from = measured(truncation.from - 1),
+        second,
+        to = measured(truncation.to),
+        acks = truncation
+            .acks_1_client
+            .map(|client| say!(". {who} used acks=1", who = the_client(client)))
+    );
+    let remedy = if truncation.acks_1_client.is_some() {
+        "Use acks=all. With acks=1, even a clean leader change can lose the latest records"
+    } else {
+        CHECK_DURABILITY
+    };
+    (text, remedy)
 }
 
 fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
@@ -110,8 +133,7 @@ fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
         went_back = if to == 0 { "began again" } else { "ended" },
         to = measured(to)
     );
-    let remedy = "Unless the topic was deleted and created again, check that unclean.leader.election.enable is \
-        false, and check min.insync.replicas and acks";
+
     let reason = say!(
         "The log of {target} goes back from offset {from} to {to}",
         target,
@@ -120,7 +142,7 @@ fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
     );
     Failure::new(&LOG_TRUNCATED, at)
         .shown_by(at, reason)
-        .saying(text, remedy)
+        .saying(text, CHECK_DURABILITY)
         .lasting(Persistence::Damage)
 }
 

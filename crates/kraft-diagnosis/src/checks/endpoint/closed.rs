@@ -7,7 +7,7 @@ use kraft_net::seen;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::schema::removed_in_kafka_4;
 use kraft_protocol::util::{FindingId, TimeDelta};
-use kraft_state::thresholds::{EPISODE_GAP, FAILED_AUTHENTICATION_DELAY, REPEATED, SAME_EVENT};
+use kraft_state::thresholds::{EPISODE_GAP, FAILED_AUTHENTICATION_DELAY, MIN_SUSTAINED_TIME, REPEATED, SAME_EVENT};
 use kraft_state::{Connection, Occurrences, State, is_workload_api};
 
 use super::churn;
@@ -239,7 +239,10 @@ fn may_follow_from_stop(episode: &Episode, state: &State) -> bool {
         .servers
         .get(server)
         .went_down_after(episode.failure.first.at);
-    episode.failure.attempts < REPEATED && (has_stopped || state.connections_of(client).any(is_from_before))
+    let exited_at = state.exit_of_broker_at(server);
+    let has_exited = exited_at.is_some_and(|time| (time - episode.failure.first.at.time).abs() <= MIN_SUSTAINED_TIME);
+    episode.failure.attempts < REPEATED
+        && (has_stopped || has_exited || state.connections_of(client).any(is_from_before))
 }
 
 /// The cause for a client that closes its connections when it has to send the next token of its authentication.
@@ -484,7 +487,12 @@ fn describe_close(context: &EventContext, step: Step) -> Option<Finding> {
         let remedy = "List a broker in `bootstrap.servers`. Its port is usually 9092";
         return Some(CLOSED_WITHOUT_RESPONSE.says(cause, remedy));
     }
-    if step == Step::ApiVersions && context.known_server().is_kafka {
+    let broker = context
+        .state
+        .node_at(server)
+        .map(|id| context.state.cluster_at(server).node(id));
+    let is_stopping = broker.is_some_and(|broker| context.state.has_announced_shutdown(broker));
+    if step == Step::ApiVersions && context.known_server().is_kafka && !is_stopping {
         let cause = say!(
             "{server} has served clients, but now closes new connections at once",
             server
@@ -496,8 +504,11 @@ fn describe_close(context: &EventContext, step: Step) -> Option<Finding> {
     let cause = say!("{server} closed the connection {when}", server, when = step.when());
 
     // A controller that stops closes connections like this, too. If it requires SASL, the retries soon show that.
-    let remedy = if may_lack_sasl(context) && !context.known_server().is_controller && matches!(step, Step::Request(_))
-    {
+    let known = context.known_server();
+    let may_require_sasl = !known.is_controller && (known.has_sasl || !known.is_broker);
+    let remedy = if is_stopping {
+        "This is expected, because the broker has announced its shutdown"
+    } else if may_lack_sasl(context) && may_require_sasl && matches!(step, Step::Request(_)) {
         "See the server log. If the listener requires SASL, set `security.protocol` to match"
     } else {
         FailedStep::new(step, Ending::ByServer).remedy()

@@ -80,9 +80,7 @@ pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Reco
     } else if known.is_controller || context.has_controller_port() {
         // Controllers start in any order, and a quorum goes on working while one of several restarts.
         let now = context.at.time;
-        let is_replaced = context
-            .hosts()
-            .has_other_controller_responded(context.server, now - MIN_SUSTAINED_TIME, now);
+        let is_replaced = context.has_other_controller_responded(now - MIN_SUSTAINED_TIME);
         failure = failure.normal_for(if known.is_up && !is_replaced {
             RESTART
         } else {
@@ -290,7 +288,7 @@ fn is_down(context: &EventContext, streak: &Occurrences) -> bool {
     let now = context.at.time;
     let hosts = context.hosts();
     let was_up = context.known_server().is_up;
-    let is_replaced = was_up && hosts.has_other_controller_responded(context.server, streak.first.time, now);
+    let is_replaced = was_up && context.has_other_controller_responded(streak.first.time);
     if is_replaced && streak.duration() < MAX_NORMAL_WAIT {
         return false;
     }
@@ -345,10 +343,7 @@ fn controller_unreachable(context: &EventContext, kind: ServerKind, since: Times
         say!("Check that the server has this address, and that no firewall blocks this port")
     } else if !context.known_server().is_up {
         CHECK_LISTENER.into()
-    } else if context
-        .hosts()
-        .has_other_controller_responded(server, since, context.at.time)
-    {
+    } else if context.has_other_controller_responded(since) {
         say!("Check whether it is down, and see its log. Another controller responds")
     } else {
         say!("Check whether it is down, and see its log")

@@ -81,7 +81,7 @@ fn end_shared_outages(out: &mut Finalizer) {
     /// The maximum number of ended outages of a server with which each open one is compared.
     const MAX_COMPARED: usize = 64;
 
-    let symptoms = [&CANNOT_CONNECT, &NO_FIRST_RESPONSE];
+    let symptoms = [&CANNOT_CONNECT, &HANDSHAKE_INCOMPLETE, &NO_FIRST_RESPONSE];
     let mut ended: HashMap<_, Vec<(Occurrences, FrameRef)>> = HashMap::default();
     for episode in out
         .engine()

@@ -336,6 +336,16 @@ fn describe_lookup(host: Argument, name: Name, resolver: Name, result: DnsKind) 
     )
 }
 
+fn describe_icmp_error(host: Argument, server: Endpoint, error: IcmpError) -> Sentence {
+    say!(
+        "{host} cannot connect to {server} ({often}): ICMP reports {error}",
+        host,
+        server,
+        often = Extent::HowOften,
+        error = error.name()
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -346,14 +356,4 @@ mod tests {
         Step::Request(999).when().write(&NameTable::default(), &mut text);
         assert_eq!(text, "before any response to unknown API");
     }
-}
-
-fn describe_icmp_error(host: Argument, server: Endpoint, error: IcmpError) -> Sentence {
-    say!(
-        "{host} cannot connect to {server} ({often}): ICMP reports {error}",
-        host,
-        server,
-        often = Extent::HowOften,
-        error = error.name()
-    )
 }

@@ -11,7 +11,7 @@ use kraft_state::{
     Occurrences, Phase, ReaderId, State,
 };
 
-use super::breakdowns::{AssessedBreakdown, of_clients, unhindered};
+use super::breakdowns::{AssessedBreakdown, Measurements};
 use super::patterns::commits_each;
 use super::requests::where_time_goes;
 use crate::checks::words::{SEE_BREAKDOWN, SEE_BROKER, consumer};
@@ -51,7 +51,7 @@ pub(super) fn on_growth(client: ClientKey, target: TopicPartition, state: &State
 }
 
 /// Adds the consumers that fall behind, and notes those that are slow while records wait.
-pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+pub(super) fn at_end(totals: &Measurements, state: &State, out: &mut Finalizer) {
     // Of the lags that still grow, only the largest one of each consumer is reported.
     out.revise(&[&BACKLOG_GROWING], |episode, _| {
         let attributes = episode.failure.attributes.with(episode.component);
@@ -67,17 +67,23 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         hot(state)
     };
     let mut slow = HashMap::default();
-    for it in self_made(state) {
+    for it in self_made(totals, state) {
         let has_records_waiting = match backlogs.get(&it.key.client) {
             Some(backlog) => !hot.contains_key(&backlog.target),
             None => it.account.fetches.with_backlog >= (it.account.load.requests / 2).max(1),
         };
         let is_lag_growing = backlogs.contains_key(&it.key.client);
         let cause = has_records_waiting.then(|| slow_consumer(it, is_lag_growing).shown_by(longest_pause(it)));
-        slow.insert(it.key.client, it.conclude(cause, out));
+        slow.insert(
+            it.key.client,
+            cause.map(|cause| out.conclude(it.component(), it.account.exchanges, cause)),
+        );
     }
 
-    let mut consumers: Vec<_> = of_clients(state)
+    let mut consumers: Vec<_> = totals
+        .breakdowns
+        .iter()
+        .copied()
         .filter(|it| it.key.role == ConnectionRole::Consumer)
         .collect();
     consumers.order_by(|it| it.account.fetches.with_backlog);
@@ -252,14 +258,14 @@ impl Backlog {
 
 /// The latency breakdowns in which at least half of the time is spent in the consumer itself. For each consumer, only
 /// the breakdown with the most such time is returned.
-fn self_made(state: &State) -> Vec<AssessedBreakdown<'_>> {
+fn self_made<'a>(totals: &Measurements<'a>, state: &State) -> Vec<AssessedBreakdown<'a>> {
     let is_slow = |it: &AssessedBreakdown| {
         let is_steady = it.account.fetches.pauses >= REPEATED || it.account.phases[Phase::Client] >= MIN_SUSTAINED_TIME;
         it.account.phases.percent(&[Phase::Client]) >= 50
             && is_steady
             && !state.latency.patterns.get(&it.key.client).is_some_and(commits_each)
     };
-    let mut all: Vec<AssessedBreakdown> = unhindered(ConnectionRole::Consumer, state).filter(is_slow).collect();
+    let mut all: Vec<AssessedBreakdown> = totals.unhindered(ConnectionRole::Consumer).filter(is_slow).collect();
     let mut known = HashSet::default();
     all.order_by(|it| std::cmp::Reverse(it.account.phases[Phase::Client]));
     all.retain(|it| known.insert(it.key.client));

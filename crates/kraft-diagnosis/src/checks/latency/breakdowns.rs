@@ -1,23 +1,25 @@
 //! A client spends much of its time waiting for one thing. This file has what the bottlenecks in the other files share.
 
 use kraft_net::StallFrames;
-use kraft_protocol::util::{Endpoint, FindingId, TimeDelta};
+use kraft_protocol::util::{Endpoint, PduRef, TimeDelta};
 use kraft_state::facts::ClientKey;
 use kraft_state::thresholds::{FAR, MIN_SUSTAINED_TIME, OFTEN, SHORTEST_BREAKDOWN};
 use kraft_state::{
-    BreakdownKey, ConnectionRole, LatencyBreakdown, Occurrences, PacketLoss, Phase, PhaseTimes, SlowRequests, State,
+    BreakdownKey, ClientPatterns, ClientSums, ConnectionRole, LatencyBreakdown, Occurrences, PacketLoss, Phase,
+    PhaseTimes, SlowRequests, State,
 };
 
 use crate::checks::words::{SEE_BROKER, the_client};
 use crate::{
-    Argument, Circumstance, Component, Detail, Failure, FailureSink, Finalizer, Finding, Location, Persistence,
-    measured, rules, say, seconds,
+    Argument, Circumstance, Component, Detail, Failure, Finding, Location, Persistence, measured, rules, say, seconds,
 };
 
 rules! {
     /// Fires when a client spends a significant share of its time on one thing: TCP retransmissions, its own zero
     /// window, transferring large messages, waiting for the broker to handle Produce requests, round trips that carry
     /// few records, or holding records back. Large transfers, small requests and lingering may be intended.
+    /// The whole capture is judged, and so is each period of at least 15 s in which the client is slow. Periods are
+    /// made of windows of 10 s, so their edges are approximate, and one of less than 30 s may be missed.
     problem HELD_UP = "held_up", "Client spends much of its time on one bottleneck", state, consequence, pattern;
 }
 
@@ -75,15 +77,69 @@ pub(crate) struct AssessedBreakdown<'a> {
     pub(crate) account: &'a LatencyBreakdown,
 }
 
-/// The breakdowns of clients that can be [assessed](AssessedBreakdown::new).
-pub(crate) fn of_clients(state: &State) -> impl Iterator<Item = AssessedBreakdown<'_>> {
-    let all = state.latency.breakdowns.iter();
-    all.filter_map(|(key, account)| AssessedBreakdown::new(key, account))
+/// The measurements that are judged together: those of the whole capture, or of one client in a part of it.
+pub(super) struct Measurements<'a> {
+    /// The breakdowns that can be [assessed](AssessedBreakdown::new).
+    pub(super) breakdowns: Vec<AssessedBreakdown<'a>>,
+    pub(super) patterns: Vec<(ClientKey, &'a ClientPatterns)>,
 }
 
-/// The breakdowns of clients with this role whose connections neither lose packets nor stall.
-pub(crate) fn unhindered(job: ConnectionRole, state: &State) -> impl Iterator<Item = AssessedBreakdown<'_>> {
-    of_clients(state).filter(move |it| it.is_unhindered(job))
+impl<'a> Measurements<'a> {
+    pub(super) fn of_capture(state: &'a State) -> Measurements<'a> {
+        let breakdowns = state.latency.breakdowns.iter();
+        Measurements {
+            breakdowns: breakdowns
+                .filter_map(|(key, account)| AssessedBreakdown::new(key, account))
+                .collect(),
+            patterns: state.latency.patterns.iter().collect(),
+        }
+    }
+
+    pub(super) fn of_client(sums: &'a ClientSums) -> Measurements<'a> {
+        let breakdowns = sums.breakdowns.iter();
+        Measurements {
+            breakdowns: breakdowns
+                .filter_map(|(key, account)| AssessedBreakdown::new(*key, account))
+                .collect(),
+            patterns: vec![(sums.client, &sums.patterns)],
+        }
+    }
+
+    /// The breakdowns of clients with this role whose connections neither lose packets nor stall.
+    pub(super) fn unhindered(&self, role: ConnectionRole) -> impl Iterator<Item = AssessedBreakdown<'a>> {
+        self.breakdowns.iter().copied().filter(move |it| it.is_unhindered(role))
+    }
+}
+
+/// What a check has found in the measurements of a client. It has a finding, a failure, or both.
+pub(super) struct Assessment {
+    pub(super) client: ClientKey,
+    /// The messages that were measured.
+    pub(super) seen: Occurrences<PduRef>,
+    /// A note, unless it explains a failure.
+    pub(super) finding: Option<Finding>,
+    /// The failure, if the client is held up.
+    pub(super) held_up: Option<Failure>,
+    /// The server whose `slow_responses` the finding explains.
+    pub(super) slow_server: Option<Endpoint>,
+}
+
+impl Assessment {
+    /// Returns `None` if nothing was found.
+    pub(super) fn new(
+        client: ClientKey,
+        seen: Occurrences<PduRef>,
+        finding: Option<Finding>,
+        held_up: Option<Failure>,
+    ) -> Option<Assessment> {
+        (finding.is_some() || held_up.is_some()).then_some(Assessment {
+            client,
+            seen,
+            finding,
+            held_up,
+            slow_server: None,
+        })
+    }
 }
 
 impl AssessedBreakdown<'_> {
@@ -162,21 +218,14 @@ impl AssessedBreakdown<'_> {
         Component::Client(self.key.client, None)
     }
 
-    /// Records a finding about the whole breakdown. It is a note, unless it explains that the client is held up.
-    pub(super) fn conclude(&self, finding: Option<Finding>, out: &mut Finalizer) -> Option<FindingId> {
-        Some(out.conclude(self.component(), self.account.exchanges, finding?))
+    /// The assessment of the whole breakdown, if anything was found.
+    pub(super) fn assess(&self, finding: Option<Finding>, held_up: Option<Failure>) -> Option<Assessment> {
+        Assessment::new(self.key.client, self.account.exchanges, finding, held_up)
     }
 
-    /// Records that the client spends its time with this server in some `phases`, unless something else holds it up there.
-    pub(super) fn hold_up(&self, by: &Bottleneck, phases: &[Phase], cause: Option<FindingId>, out: &mut Finalizer) {
+    /// The failure of a client that spends its time with this server in some `phases`.
+    pub(super) fn held_up(&self, by: &Bottleneck, phases: &[Phase]) -> Failure {
         let BreakdownKey { client, server, role } = self.key;
-        let mut episodes = out
-            .engine()
-            .open_episodes(self.component(), Detail::Server(server))
-            .iter();
-        if episodes.any(|episode| *episode.failure.symptom == HELD_UP && episode.failure.is_for(role)) {
-            return;
-        }
         let mut failure = by.failure(
             client,
             Some(server),
@@ -186,8 +235,7 @@ impl AssessedBreakdown<'_> {
         if phases == [Phase::Retransmission] {
             failure = during_loss(failure, &self.account.stall_frames);
         }
-        out.failure(self.component(), failure.separate_for(role))
-            .explained_by(cause);
+        failure.separate_for(role)
     }
 }
 

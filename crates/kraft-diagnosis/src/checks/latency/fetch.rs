@@ -2,11 +2,11 @@
 
 use kraft_state::facts::FetchLimits;
 use kraft_state::thresholds::{BUSY_POLLING_RATE, MIN_SUSTAINED_TIME, REPEATED};
-use kraft_state::{ConnectionRole, Phase, State, TimedResponses};
+use kraft_state::{ConnectionRole, Phase, TimedResponses};
 
-use super::breakdowns::{AssessedBreakdown, ROUND_TRIPS, of_clients, rate};
+use super::breakdowns::{AssessedBreakdown, Assessment, Measurements, ROUND_TRIPS, rate};
 use crate::checks::words::consumer;
-use crate::{Argument, Finalizer, Finding, measured, rules, say};
+use crate::{Argument, Finding, measured, rules, say};
 
 rules! {
     /// Fires when a client's other requests repeatedly wait for a noticeable time behind one of its fetches on the same
@@ -27,22 +27,19 @@ rules! {
 }
 
 /// Adds the consumers that their own Fetch requests hold up.
-pub(super) fn at_end(state: &State, out: &mut Finalizer) {
-    for it in of_clients(state) {
-        if let Some(queued) = it
-            .account
-            .behind_fetch
-            .as_deref()
-            .filter(|queued| queued.responses.count >= 5)
-        {
-            out.conclude(it.component(), queued.responses, behind_fetch(it, *queued));
+pub(super) fn assess(measured: &Measurements, found: &mut Vec<Assessment>) {
+    for &it in &measured.breakdowns {
+        let queued = it.account.behind_fetch.as_deref();
+        if let Some(queued) = queued.filter(|queued| queued.responses.count >= 5) {
+            let finding = behind_fetch(it, *queued);
+            found.extend(Assessment::new(it.key.client, queued.responses, Some(finding), None));
         }
-        it.conclude(min_bytes(it), out);
-        it.conclude(busy_polling(it), out);
-        let cause = it.conclude(small(it), out);
-        if it.small_response_size().is_some() && it.account.phases.captured() >= MIN_SUSTAINED_TIME {
-            it.hold_up(&ROUND_TRIPS, &[Phase::Network, Phase::Broker], cause, out);
-        }
+        found.extend(it.assess(min_bytes(it), None));
+        found.extend(it.assess(busy_polling(it), None));
+
+        let is_held_up = it.small_response_size().is_some() && it.account.phases.captured() >= MIN_SUSTAINED_TIME;
+        let held_up = is_held_up.then(|| it.held_up(&ROUND_TRIPS, &[Phase::Network, Phase::Broker]));
+        found.extend(it.assess(small(it), held_up));
     }
 }
 

@@ -6,9 +6,11 @@ use kraft_state::facts::{ClientKey, Library};
 use kraft_state::thresholds::{COSTLY_LOSS, FAR, LATE_RESPONSE, SHORTEST_BREAKDOWN};
 use kraft_state::{ConnectionRole, EncryptedBreakdown, PacketLoss, Phase, State};
 
-use super::breakdowns::{AssessedBreakdown, Bottleneck, during_loss, of_clients};
+use super::breakdowns::{AssessedBreakdown, Assessment, Bottleneck, Measurements, during_loss};
 use crate::checks::words::the_client;
-use crate::{Argument, Citation, Component, FailureSink, Finalizer, Finding, LIKELY, Sentence, measured, rules, say};
+use crate::{
+    Argument, Citation, Component, Failure, FailureSink, Finalizer, Finding, LIKELY, Sentence, measured, rules, say,
+};
 
 rules! {
     /// Fires when TCP retransmissions between a client and a server are a significant share of the segments, and
@@ -22,9 +24,9 @@ rules! {
     /// messages, without significant packet loss. In addition, the data per round trip approaches the receive window or
     /// the limit without window scaling, or the sender keeps pausing for ACKs.
     note WINDOW_TOO_SMALL = "window_too_small", "Little data is in flight for the round-trip time";
-    /// Fires when a producer with a long round-trip time sends many small TCP segments, almost never while earlier data
-    /// is unacknowledged and often right after an ACK, and its requests repeatedly share a segment. A proxy on the path
-    /// can cause the same pattern.
+    /// Fires when a producer, or a client whose TLS cannot be decrypted, sends many small TCP segments, almost never while
+    /// earlier data is unacknowledged, and often right after an ACK that took long. These ACKs must come without a
+    /// response, or requests must repeatedly share a segment. A proxy on the path can cause the same pattern.
     note NAGLE_DELAY = "nagle_delay", "Small requests wait for the acknowledgment of earlier ones";
 }
 
@@ -48,50 +50,63 @@ pub(super) const TRANSFER: Bottleneck = Bottleneck {
 };
 
 /// Adds the clients that their connections hold up.
-pub(super) fn at_end(state: &State, out: &mut Finalizer) {
-    for it in of_clients(state) {
-        let loss = it.conclude(loss(it), out);
-        if loss.is_some() && it.account.phases[Phase::Retransmission] >= COSTLY_LOSS {
-            it.hold_up(&RETRANSMISSIONS, &[Phase::Retransmission], loss, out);
-        }
+pub(super) fn assess(measured: &Measurements, state: &State, found: &mut Vec<Assessment>) {
+    for &it in &measured.breakdowns {
+        let account = it.account;
+        let is_costly = it.loss().is_significant() && account.phases[Phase::Retransmission] >= COSTLY_LOSS;
+        let held_up = is_costly.then(|| it.held_up(&RETRANSMISSIONS, &[Phase::Retransmission]));
+        found.extend(it.assess(loss(it), held_up));
+
         let closings = || {
             Citation::of_all(
-                it.account.stall_frames.zero_windows(),
+                account.stall_frames.zero_windows(),
                 "The client advertises a zero window",
             )
         };
-        let unread = it.conclude(unread(it).map(|finding| finding.shown_by(closings())), out);
-        if unread.is_some() && it.account.phases[Phase::ClientZeroWindow] >= LATE_RESPONSE {
-            it.hold_up(&FULL_WINDOW, &[Phase::ClientZeroWindow], unread, out);
+        let is_stalled = it.is_unread() && account.phases[Phase::ClientZeroWindow] >= LATE_RESPONSE;
+        let held_up = is_stalled.then(|| it.held_up(&FULL_WINDOW, &[Phase::ClientZeroWindow]));
+        found.extend(it.assess(unread(it).map(|finding| finding.shown_by(closings())), held_up));
+
+        let is_bound = it.transfer_bound_round_trip().is_some() && it.is_saturated();
+        let held_up = is_bound.then(|| it.held_up(&TRANSFER, &[Phase::Transfer]));
+        found.extend(it.assess(window(it), held_up));
+
+        if it.is_unhindered(ConnectionRole::Producer) {
+            // Nearby, requests also share a segment if a client writes several at once, and then waits for their responses.
+            let coalesced = if account.round_trip >= Some(FAR) {
+                account.load.coalesced
+            } else {
+                0
+            };
+            found.extend(it.assess(nagle(it.key.client, &account.sent, coalesced, state), None));
         }
-        let window = it.conclude(window(it), out);
-        if it.transfer_bound_round_trip().is_some() && it.is_saturated() {
-            it.hold_up(&TRANSFER, &[Phase::Transfer], window, out);
-        }
-        it.conclude(nagle(it, state), out);
     }
-    encrypted_loss(state, out);
 }
 
-/// Adds the hosts that retransmissions hold up on connections that cannot be decrypted.
-fn encrypted_loss(state: &State, out: &mut Finalizer) {
+/// Adds the hosts that retransmissions or Nagle's algorithm delay on connections that cannot be decrypted.
+pub(super) fn check_encrypted(state: &State, out: &mut Finalizer) {
     for ((host, server), breakdown) in state.latency.encrypted.iter() {
         let EncryptedBreakdown { responses, loss, .. } = breakdown;
         let is_like_kafka = state.clients.encrypted.servers.get(&server).is_some();
-        let is_costly = loss.total >= SHORTEST_BREAKDOWN && loss.stalled >= COSTLY_LOSS;
-        if !is_like_kafka || !is_costly || !loss.is_significant() {
+        if !is_like_kafka || loss.total < SHORTEST_BREAKDOWN {
             continue;
         }
+
         let client = ClientKey { host, id: None };
-        let failure = RETRANSMISSIONS.failure(client, Some(server), loss.percent(), *responses);
-        let remedy = "Compare the link's capacity with its load, and look for drops (ip -s link)";
         let endpoint = Component::Endpoint {
             client_host: host,
             server,
         };
-        let cause = PACKET_LOSS.says(describe_loss(client, server, loss), remedy);
-        out.failure(endpoint, during_loss(failure, &breakdown.stall_frames))
-            .because(cause.shown_by(retransmissions(&breakdown.stall_frames)));
+        if loss.is_significant() && loss.stalled >= COSTLY_LOSS {
+            let failure = RETRANSMISSIONS.failure(client, Some(server), loss.percent(), *responses);
+            let remedy = "Compare the link's capacity with its load, and look for drops (ip -s link)";
+            let cause = PACKET_LOSS.says(describe_loss(client, server, loss), remedy);
+            out.failure(endpoint, during_loss(failure, &breakdown.stall_frames))
+                .because(cause.shown_by(retransmissions(&breakdown.stall_frames)));
+        } else if let Some(finding) = nagle(client, &breakdown.sent, 0, state) {
+            let failure = Failure::new(&NAGLE_DELAY, responses.last).since(responses.first);
+            out.failure(endpoint, failure.proven()).because(finding);
+        }
     }
 }
 
@@ -226,30 +241,19 @@ fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sen
     })
 }
 
-fn nagle(it: AssessedBreakdown, state: &State) -> Option<Finding> {
-    let account = it.account;
-    if !it.is_unhindered(ConnectionRole::Producer) {
+/// The finding for a client whose small segments wait for the ACK of the previous one. A client that waits for a response
+/// looks alike, unless the ACKs come without one, or requests were `coalesced` into one segment.
+fn nagle(client: ClientKey, sent: &SegmentStats, coalesced: u32, state: &State) -> Option<Finding> {
+    let small = sent.small_segments;
+    let waits_for_acks = sent.small_before_ack <= small / 50 && sent.small_right_after_ack > small / 10 * 3;
+    if coalesced.max(sent.small_after_empty_ack) < 10 || small < sent.segments / 4 || !waits_for_acks {
         return None;
     }
-    let SegmentStats {
-        small_segments: small,
-        small_before_ack: early,
-        small_right_after_ack: prompt,
-        ..
-    } = account.sent;
-    let round_trip = account.round_trip.filter(|time| *time >= FAR)?;
-    let waits_for_acks = early <= small / 50 && prompt >= small / 10 * 3;
-    if account.load.coalesced < 10 || small < account.sent.segments / 4 || !waits_for_acks {
-        return None;
-    }
-    let client = it.key.client;
-    let round_trip = Argument::Time(round_trip);
     let cause = say!(
-        "Small requests from {client} wait up to one round trip ({round_trip}) until earlier ones are acknowledged \
-         ({LIKELY}Nagle's algorithm)",
+        "Small requests from {client} wait until earlier data is acknowledged, which takes {wait} ({LIKELY}Nagle's algorithm)",
         LIKELY,
         client,
-        round_trip
+        wait = Argument::Time(sent.small_ack_wait / sent.small_right_after_ack.into())
     );
     let remedy = if state.library_of(client) == Library::Librdkafka {
         "Set socket.nagle.disable=true"

@@ -14,10 +14,14 @@ mod patterns;
 mod produce;
 pub(super) mod requests;
 
-use kraft_state::{State, Transition};
+use foldhash::HashSet;
+use kraft_state::facts::ClientKey;
+use kraft_state::thresholds::MIN_SLOW_PERIOD;
+use kraft_state::{ClientSums, State, Transition};
 
+use self::breakdowns::{Assessment, Measurements};
 use crate::checks::context::Context;
-use crate::{FailureSink, Finalizer, Recorder, Rule};
+use crate::{Component, Detail, Episode, FailureSink, Finalizer, Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -37,11 +41,101 @@ pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mu
     }
 }
 
-/// Adds the clients that are slow. The first bottleneck that is found between a client and a server counts.
+/// Whether a client was held up in a window.
+pub fn is_held_up(window: &ClientSums, state: &State) -> bool {
+    let found = assess(&Measurements::of_client(window), state);
+    found.iter().any(|assessment| assessment.held_up.is_some())
+}
+
+/// Applies the checks. The first bottleneck that is found between a client and a server counts.
+fn assess(measured: &Measurements, state: &State) -> Vec<Assessment> {
+    let mut found = Vec::new();
+    link::assess(measured, state, &mut found);
+    let of_links = found.len();
+    produce::assess(measured, state, &mut found);
+    let slow_writes = found[of_links..].iter().filter(|it| it.held_up.is_some());
+    let with_slow_broker: HashSet<ClientKey> = slow_writes.map(|it| it.client).collect();
+    fetch::assess(measured, &mut found);
+    patterns::assess(measured, &mut found);
+
+    let mut known = HashSet::default();
+    for Assessment { client, held_up, .. } in &mut found {
+        let Some(failure) = held_up else { continue };
+        let counts = if failure.detail == Detail::Whole {
+            // Any client seems to wait for each record if its broker is slow enough.
+            !with_slow_broker.contains(client)
+        } else {
+            known.insert((*client, failure.detail, failure.variant))
+        };
+        if !counts {
+            *held_up = None;
+        }
+    }
+    found
+}
+
+/// Adds the clients that are slow throughout the capture, or in a period of it.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
-    link::at_end(state, out);
-    produce::at_end(state, out);
-    fetch::at_end(state, out);
-    patterns::at_end(state, out);
-    backlog::at_end(state, out);
+    let totals = Measurements::of_capture(state);
+    let (held_up, notes): (Vec<_>, Vec<_>) = assess(&totals, state)
+        .into_iter()
+        .partition(|found| found.held_up.is_some());
+    for assessment in held_up {
+        record(assessment, false, out);
+    }
+
+    let told = record_periods(state, out);
+    for note in notes {
+        // The totals would repeat the finding of a period, with diluted numbers.
+        let is_told = note
+            .finding
+            .as_ref()
+            .is_some_and(|finding| told.contains(&(note.client, finding.rule.info.name)));
+        if !is_told || note.slow_server.is_some() {
+            record(note, false, out);
+        }
+    }
+    link::check_encrypted(state, out);
+    backlog::at_end(&totals, state, out);
+}
+
+/// Adds the slow periods that the totals do not show. Returns their clients, each with the rule of its finding.
+fn record_periods(state: &State, out: &mut Finalizer) -> HashSet<(ClientKey, &'static str)> {
+    let mut told = HashSet::default();
+    for period in state.latency.windows.slow_periods(|window| is_held_up(window, state)) {
+        for mut found in assess(&Measurements::of_client(period.sums), state) {
+            let Some(failure) = &mut found.held_up else { continue };
+            let is_in_totals = out
+                .engine()
+                .open
+                .get(Component::Client(found.client, None), failure)
+                .is_some();
+            if is_in_totals || failure.seen().duration() < MIN_SLOW_PERIOD {
+                continue;
+            }
+            // The text has the numbers of this period, so it must not be merged with others.
+            failure.variant = failure.variant.and(found.seen.first.pdu);
+            told.extend(
+                found
+                    .finding
+                    .as_ref()
+                    .map(|finding| (found.client, finding.rule.info.name)),
+            );
+            record(found, period.has_ended, out);
+        }
+    }
+    told
+}
+
+fn record(found: Assessment, has_ended: bool, out: &mut Finalizer) {
+    let client = Component::Client(found.client, None);
+    let cause = found.finding.map(|finding| out.conclude(client, found.seen, finding));
+    if let (Some(server), Some(cause)) = (found.slow_server, cause) {
+        out.explain(Component::Server(server), cause, Episode::is_open);
+    }
+    match found.held_up {
+        Some(failure) if has_ended => out.past_failure(client, failure).explained_by(cause),
+        Some(failure) => out.failure(client, failure).explained_by(cause),
+        None => {}
+    }
 }

@@ -5,11 +5,11 @@ use kraft_state::facts::ClientKey;
 use kraft_state::thresholds::{
     LONG_LINGER, METADATA_STORM_INTERVAL, MIN_SUSTAINED_TIME, OFTEN, SAME_EVENT, SHORTEST_BREAKDOWN, SLOW_RECORD,
 };
-use kraft_state::{ClientPatterns, CommitPattern, Occurrences, ProducePattern, State, TimedResponses};
+use kraft_state::{ClientPatterns, CommitPattern, Occurrences, ProducePattern, TimedResponses};
 
-use super::breakdowns::{Bottleneck, ROUND_TRIPS, rate};
+use super::breakdowns::{Assessment, Bottleneck, Measurements, ROUND_TRIPS, rate};
 use crate::checks::words::{consumer, the_client};
-use crate::{Argument, Component, Failure, FailureSink, Finalizer, Finding, rules, say};
+use crate::{Argument, Failure, Finding, rules, say};
 
 rules! {
     /// Fires when a producer sends many Produce requests with about one record each, most of them right after the
@@ -42,34 +42,32 @@ const LINGER: Bottleneck = Bottleneck {
 };
 
 /// Adds the clients that show such a pattern. It only holds them up if they have more to do.
-pub(super) fn at_end(state: &State, out: &mut Finalizer) {
-    for (client, patterns) in state.latency.patterns.iter() {
-        let component = Component::Client(client, None);
+pub(super) fn assess(measured: &Measurements, found: &mut Vec<Assessment>) {
+    for &(client, patterns) in &measured.patterns {
         if let Some(sends) = patterns.produce.as_deref() {
-            check_sends(client, sends, out);
+            assess_sends(client, sends, found);
         }
         if let (Some(commits), true) = (patterns.commits.as_deref(), commits_each(patterns)) {
-            let cause = out.conclude(component, commits.responses, each_commit(client, commits));
-            let has_backlog = commits.with_backlog >= commits.responses.count / 4 * 3;
-            if let (Some(failure), true) = (
-                waiting(client, &ROUND_TRIPS, commits.busy, commits.responses, SATURATED / 2),
-                has_backlog,
-            ) {
-                out.failure(component, failure).explained_by(Some(cause));
-            }
+            let seen = commits.responses;
+            let has_backlog = commits.with_backlog >= seen.count / 4 * 3;
+            let held_up = waiting(client, &ROUND_TRIPS, commits.busy, seen, SATURATED / 2).filter(|_| has_backlog);
+            found.extend(Assessment::new(
+                client,
+                seen,
+                Some(each_commit(client, commits)),
+                held_up,
+            ));
         }
         if let Some(storm) = metadata_storm(patterns) {
-            let cause = out.conclude(component, storm.responses, lookups(client, storm));
-            let failure = waiting(client, &ROUND_TRIPS, storm.total, storm.responses, SATURATED / 2);
-            if let (Some(failure), true) = (failure, patterns.produce.is_some()) {
-                out.failure(component, failure).explained_by(Some(cause));
-            }
+            let seen = storm.responses;
+            let is_producer = patterns.produce.is_some();
+            let held_up = waiting(client, &ROUND_TRIPS, storm.total, seen, SATURATED / 2).filter(|_| is_producer);
+            found.extend(Assessment::new(client, seen, Some(lookups(client, storm)), held_up));
         }
     }
 }
 
-fn check_sends(client: ClientKey, sends: &ProducePattern, out: &mut Finalizer) {
-    let component = Component::Client(client, None);
+fn assess_sends(client: ClientKey, sends: &ProducePattern, found: &mut Vec<Assessment>) {
     let seen = sends.responses;
     if seen.duration() < SHORTEST_BREAKDOWN {
         return;
@@ -77,28 +75,27 @@ fn check_sends(client: ClientKey, sends: &ProducePattern, out: &mut Finalizer) {
     let mut held_up = None;
     let mut cause = None;
     if is_synchronous(sends) {
-        cause = Some(out.conclude(component, seen, each_record(client, sends)));
+        cause = Some(each_record(client, sends));
         if sends.synchronous.mean() >= SLOW_RECORD && !sends.cadence.is_needed {
             held_up = waiting(client, &ROUND_TRIPS, sends.synchronous.time, seen, SATURATED);
         }
     } else if has_transaction_per_record(sends) {
-        cause = Some(out.conclude(component, seen, each_transaction(client, sends)));
+        cause = Some(each_transaction(client, sends));
         held_up = waiting(client, &ROUND_TRIPS, sends.busy, seen, SATURATED);
     }
 
-    let linger_cause = lingers(client, sends).map(|finding| out.conclude(component, seen, finding));
     let is_lingering = match lingering(sends) {
         Some(Lingering::Varying) => sends.lingering.mean() >= SAME_EVENT,
         Some(Lingering::SingleRecords) => sends.lingering.count >= seen.count / 4 * 3,
         Some(Lingering::Batches) | None => false,
     };
-    if held_up.is_none() && is_lingering {
-        cause = linger_cause;
-        held_up = waiting(client, &LINGER, sends.lingering.time, seen, 0);
-    }
-    if let Some(failure) = held_up {
-        out.failure(component, failure).explained_by(cause);
-    }
+    let held_back = if held_up.is_none() && is_lingering {
+        waiting(client, &LINGER, sends.lingering.time, seen, 0)
+    } else {
+        None
+    };
+    found.extend(Assessment::new(client, seen, cause, held_up));
+    found.extend(Assessment::new(client, seen, lingers(client, sends), held_back));
 }
 
 /// The failure of a client that has waited for `waited` in all, if that is at least `min_percent` of the duration of

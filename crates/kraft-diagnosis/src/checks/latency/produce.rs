@@ -6,9 +6,9 @@ use kraft_state::facts::ClientKey;
 use kraft_state::thresholds::{MIN_SUSTAINED_TIME, NOTICEABLE_DELAY};
 use kraft_state::{ConnectionRole, Phase, SlowRequests, State};
 
-use super::breakdowns::{AssessedBreakdown, Bottleneck, rate, unhindered, where_to_look};
+use super::breakdowns::{AssessedBreakdown, Assessment, Bottleneck, Measurements, rate, where_to_look};
 use crate::checks::words::SEE_BROKER;
-use crate::{Argument, Citation, Component, Episode, Finalizer, Finding, rules, say};
+use crate::{Argument, Citation, Finding, rules, say};
 
 rules! {
     /// Fires when a producer's requests with `acks=all` are slow or queue up at a broker, and the followers' Fetch
@@ -32,15 +32,20 @@ const BROKER: Bottleneck = Bottleneck {
 };
 
 /// Adds the producers whose writes are slow.
-pub(super) fn at_end(state: &State, out: &mut Finalizer) {
-    for it in slow(state) {
+pub(super) fn assess(measured: &Measurements, state: &State, found: &mut Vec<Assessment>) {
+    for it in slow(measured) {
         // Requests that take seconds are reported for the server (`slow_responses`), with their periods. A mean that
         // such outliers skew is meaningless.
         let is_skewed = it.of.account.load.slow_service * 3 > it.of.account.load.service;
         let finding = match (it.why, it.of.current_run()) {
             (SlowCause::Follower(id, _), Some(run)) if is_skewed => {
-                let cause = out.conclude(it.of.component(), run.responses, follower(&it, id, None));
-                out.explain(Component::Server(it.of.key.server), cause, Episode::is_open);
+                found.push(Assessment {
+                    client: it.of.key.client,
+                    seen: run.responses,
+                    finding: Some(follower(&it, id, None)),
+                    held_up: None,
+                    slow_server: Some(it.of.key.server),
+                });
                 continue;
             }
             (SlowCause::Broker, Some(_)) => continue,
@@ -61,10 +66,8 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
             .load
             .slowest
             .map(|response| Citation::new(response, reason));
-        let cause = out.conclude(it.of.component(), it.of.account.exchanges, finding.shown_by(slowest));
-        if it.holds_up() {
-            it.of.hold_up(&BROKER, &Phase::SERVING, Some(cause), out);
-        }
+        let held_up = it.holds_up().then(|| it.of.held_up(&BROKER, &Phase::SERVING));
+        found.extend(it.of.assess(Some(finding.shown_by(slowest)), held_up));
     }
 }
 
@@ -103,22 +106,23 @@ impl Slow<'_> {
 }
 
 /// The producers with enough writes to a broker, each with their mean service time.
-fn timed(state: &State) -> impl Iterator<Item = (AssessedBreakdown<'_>, TimeDelta)> {
-    unhindered(ConnectionRole::Producer, state)
+fn timed<'a>(measured: &Measurements<'a>) -> impl Iterator<Item = (AssessedBreakdown<'a>, TimeDelta)> {
+    measured
+        .unhindered(ConnectionRole::Producer)
         .filter(|it| it.account.load.timed >= 5)
         .filter_map(|it| Some((it, it.account.load.mean(it.account.load.service)?)))
 }
 
 /// The producers whose writes to a broker are slow on average.
-fn slow(state: &State) -> impl Iterator<Item = Slow<'_>> {
+fn slow<'a>(measured: &Measurements<'a>) -> impl Iterator<Item = Slow<'a>> {
     let mut fastest: HashMap<ClientKey, TimeDelta> = HashMap::default();
-    for (it, service) in timed(state) {
+    for (it, service) in timed(measured) {
         fastest
             .entry(it.key.client)
             .and_modify(|known| *known = service.min(*known))
             .or_insert(service);
     }
-    timed(state).filter_map(move |(it, service)| {
+    timed(measured).filter_map(move |(it, service)| {
         let load = it.account.load;
         let serving = it.account.phases.sum(&Phase::SERVING);
         let queue = load.mean(load.queue)?;

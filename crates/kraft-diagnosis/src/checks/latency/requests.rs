@@ -122,6 +122,9 @@ pub(super) struct MajorShare {
 
 /// Finds the party to blame for a delay. Returns `None` unless one phase takes at least half of the time.
 pub(super) fn where_time_goes(phases: &PhaseTimes, server: Endpoint) -> Option<MajorShare> {
+    // A queued request waits for whatever the earlier ones wait for.
+    let mut phases = *phases;
+    phases[Phase::Queue] = TimeDelta::ZERO;
     let phase = phases.largest();
     let percent = phases.percent(&[phase]).min(100);
     if percent < 50 {
@@ -135,10 +138,7 @@ pub(super) fn where_time_goes(phases: &PhaseTimes, server: Endpoint) -> Option<M
         ),
         Phase::Transfer => (say!("transferring large messages"), Some(TRANSFER.remedy)),
         Phase::Retransmission => (say!("waiting for retransmits"), Some(RETRANSMISSIONS.remedy)),
-        Phase::Queue => (
-            say!("behind earlier requests on the connection"),
-            Some("The latency breakdown (--table latency) shows what the earlier ones wait for"),
-        ),
+
         Phase::SlowFollower => (
             say!("waiting for a follower"),
             Some("Check the followers' load, and their links to the leader"),

@@ -95,7 +95,7 @@ fn on_fetch_request(context: &QuorumContext, out: &mut Recorder) {
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.resolve(&[&REPLICA_STALLED, &FETCH_GAP], |episode, state| {
         node_of(episode, state).is_some_and(|node| {
-            node.stalled_for(state.now)
+            node.stalled_for(episode.judged_at(state).time)
                 .is_none_or(|stalled| stalled < LONG_FETCH_PAUSE)
         })
     });

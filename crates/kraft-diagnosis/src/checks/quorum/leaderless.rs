@@ -18,7 +18,7 @@ use crate::checks::storage::restore_or_format;
 use crate::checks::words::{NO_RESPONSE_OUTCOME, listed};
 use crate::{
     Argument, Certainty, Component, Engine, Episode, Extent, Failure, FailureSink, Finalizer, Finding, JoinStep,
-    LIKELY, Persistence, Recorder, Sentence, rules, say,
+    LIKELY, Persistence, Recorder, Rule, Sentence, rules, say,
 };
 
 rules! {
@@ -87,21 +87,34 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.resolve(&[&QUORUM_WITHOUT_LEADER], |episode, state| {
         quorum_state_of(episode, state).is_some_and(|(_, quorum)| quorum.leaderless().is_none())
     });
-    blame_unreachable_controllers(state, out);
 }
 
 /// Names the unreachable controllers in the text for a quorum without a leader, unless another cause is known. The
-/// entries about these controllers are then folded under the entry of the quorum.
-fn blame_unreachable_controllers(state: &State, out: &mut Finalizer) {
+/// entries about these controllers are then folded under the entry of the quorum. `of_node` is the symptom of a node
+/// that waits for a leader, which gets that text if its quorum has no entry.
+pub(super) fn blame_unreachable_controllers(of_node: &'static Rule, state: &State, out: &mut Finalizer) {
     let unreachable = unreachable_controllers(state, out.engine());
-    out.revise(&[&QUORUM_WITHOUT_LEADER], |episode, engine| {
+    let remedy = "A majority of the voters must be running. Start those that are down, or correct their addresses in \
+        controller.quorum.voters or controller.quorum.bootstrap.servers";
+    out.revise(&[&QUORUM_WITHOUT_LEADER, of_node], |episode, engine| {
+        let Some(cluster) = episode.failure.attributes.cluster else {
+            return true;
+        };
+        let is_of_node = episode.failure.symptom == of_node;
+        let is_told = is_of_node
+            && engine
+                .current(Component::Quorum(cluster), &QUORUM_WITHOUT_LEADER)
+                .is_some();
+        let lacks_leader = episode.is_open() && episode.failure.step == Some(JoinStep::FindingLeader);
         let mut causes = episode.causes.iter().filter_map(|id| engine.log.get(*id));
-        let is_unexplained = episode.is_open() && causes.all(|cause| cause.finding.certainty() == Certainty::Symptom);
-        let servers = episode.failure.attributes.cluster.and_then(|cluster| unreachable.get(&cluster));
-        if let (true, Some(servers)) = (is_unexplained, servers) {
+        let is_unexplained = causes.all(|cause| cause.finding.certainty() == Certainty::Symptom);
+        if let (Some(servers), true) = (unreachable.get(&cluster), lacks_leader && is_unexplained && !is_told) {
             let named: Vec<_> = servers.iter().map(|server| describe_unreachable(*server)).collect();
-            let text = say!("{servers} cannot be reached, and the quorum had no leader {long}", servers = listed(&named), long = Extent::HowLong);
-            let remedy = "A majority of the voters must be running. Start those that are down, or correct their addresses in controller.quorum.voters or controller.quorum.bootstrap.servers";
+            let text = say!(
+                "{servers} cannot be reached, and the quorum had no leader {long}",
+                servers = listed(&named),
+                long = Extent::HowLong
+            );
             episode.failure.words = Some(Box::new((text, remedy)));
             episode.causes.clear();
         }
@@ -154,7 +167,7 @@ fn path_to_controller(episode: &Episode, state: &State) -> Option<(Name, Endpoin
         *failure.symptom == CANNOT_CONNECT && is_like_node(client_host, server, is_answered, &failure.seen(), state);
     let is_unresolved =
         *failure.symptom == NAME_UNRESOLVED && may_be_peer_name(client_host, &state.names.bytes(server.host), state);
-    let is_current = episode.is_open() && state.now - failure.last.at.time <= MAX_NORMAL_WAIT;
+    let is_current = episode.is_open() && episode.judged_at(state).time - failure.last.at.time <= MAX_NORMAL_WAIT;
     ((is_unreachable || is_unresolved) && is_current && state.seeks_leader(client_host))
         .then_some((client_host, server))
 }

@@ -9,11 +9,12 @@ pub(super) mod leaderless;
 mod listener;
 mod rejections;
 mod releases;
+pub(super) mod stuck;
 mod voter_errors;
 mod voters;
 
 use kraft_protocol::schema::messages::FETCH_RESPONSE;
-use kraft_state::State;
+use kraft_state::{State, Transition};
 
 use self::context::QuorumContext;
 use crate::checks::context::Context;
@@ -30,6 +31,7 @@ pub(super) static RULES: &[&[&Rule]] = &[
     listener::RULES,
     rejections::RULES,
     releases::RULES,
+    stuck::RULES,
     voter_errors::RULES,
     voters::RULES,
 ];
@@ -53,13 +55,23 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     lag::on_message(context, out);
     voters::on_message(context, out);
     endpoints::on_response(context, out);
-    releases::old_node(context, out);
+    stuck::on_message(context, out);
+    releases::on_message(context, out);
+}
+
+/// Checks the attempts of a node, after a message has changed them.
+pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mut Recorder) {
+    if let Transition::Attempts(node) = transition {
+        stuck::on_attempts(*node, context, out);
+    }
 }
 
 /// Ends the episodes that the state shows to be over.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+    stuck::at_end(state, out);
     leaderless::at_end(state, out);
-    fetch::at_end(out);
+    leaderless::blame_unreachable_controllers(&stuck::NODE_STUCK, state, out);
+    releases::at_end(out);
     rejections::at_end(state, out);
     voter_errors::at_end(state, out);
     lag::at_end(state, out);

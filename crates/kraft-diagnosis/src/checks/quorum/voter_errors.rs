@@ -8,7 +8,7 @@ use kraft_protocol::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE as ADDED, REMOVE_RAFT_VOTER_RESPONSE as REMOVED, UPDATE_RAFT_VOTER_RESPONSE as UPDATED,
 };
 use kraft_state::facts::PendingQuorumRequest;
-use kraft_state::thresholds::STALE;
+use kraft_state::thresholds::{SAME_EVENT, STALE};
 use kraft_state::{Senders, State};
 
 use super::context::quorum_state_of;
@@ -49,8 +49,23 @@ fn is_missing_voter(episode: &Episode) -> bool {
     episode.failure.detail == Detail::Api(UPDATED.key) && episode.failure.attributes.error == Some(VOTER_NOT_FOUND)
 }
 
-/// Ends the errors of a node that was not in the voter set, if any node has since shown that it is.
+/// Whether the requests of an episode were meant for a voter that has been removed since, so that nobody repeats them.
+fn is_for_removed_voter(episode: &Episode, state: &State) -> bool {
+    let (Detail::Voter(_, id), Some((cluster, _))) = (episode.failure.detail, quorum_state_of(episode, state)) else {
+        return false;
+    };
+    let removed_at = state
+        .cluster
+        .quorums
+        .node(cluster, id)
+        .and_then(|voter| voter.left_voters_at);
+    // A last request may have been under way.
+    removed_at.is_some_and(|time| episode.failure.last.at.time - time < SAME_EVENT)
+}
+
+/// Ends the errors that a change of the voter set has cured: a voter was removed, or a missing one has been added.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+    out.resolve(&[&CONTROLLER_ERROR], is_for_removed_voter);
     out.resolve(&[&CONTROLLER_ERROR], |episode, state| {
         if !is_missing_voter(episode) {
             return false;

@@ -20,7 +20,7 @@ use crate::checks::context::{Context, is_node};
 use crate::checks::giving_up::ClientSuccesses;
 use crate::{
     Circumstance, Component, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding, Location, OpenEpisode,
-    PeerReaction, Persistence, Recorder, any_of, rules,
+    PeerReaction, Persistence, Recorder, any_of, hash_of, rules,
 };
 
 rules! {
@@ -187,6 +187,7 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
     let detail = target
         .map(Detail::Target)
         .or(key.map(Detail::Key))
+        .or(error.named_resource().map(hash_of).map(Detail::Resource))
         .unwrap_or(context.api());
     if reaction == ClientReaction::Fatal {
         let mut failure = error_failure(&REQUESTS_REJECTED, context, error.code, target);
@@ -272,7 +273,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
             .server
             .is_some_and(|server| server.host != facts.server.host)
     };
-    let is_over = |failure: &Failure| failure.may_be_of_user(facts.user) && !(is_own_login && is_elsewhere(failure));
+    let is_over = |failure: &Failure| is_comparable(failure, context) && !(is_own_login && is_elsewhere(failure));
     // After a SASL challenge, the authentication may still fail.
     let is_challenge = matches!(
         facts.content,
@@ -285,15 +286,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
         }
     }
 
-    // A tool that cannot describe a group as a classic one goes on to the consumer protocol (KIP-848).
-    if is_success && facts.kind.key == CONSUMER_GROUP_DESCRIBE_REQUEST.key {
-        let classic = DESCRIBE_GROUPS_REQUEST.key;
-        out.recovery(
-            Component::Client(facts.client, Some(classic)),
-            Detail::Api(classic),
-            |failure| failure.attributes.error == Some(const { code("GROUP_ID_NOT_FOUND") }),
-        );
-    }
+    on_successful_resources(context, out);
     // A client that can use a topic has also found it.
     let apis = [
         facts.kind.key,
@@ -310,6 +303,36 @@ fn on_successes(context: &Context, out: &mut Recorder) {
             {
                 out.recovery(requests, Detail::Target(target), is_over);
             }
+        }
+    }
+}
+
+/// Whether a success says anything about a failure of the same client id. That of another user or cluster does not.
+fn is_comparable(failure: &Failure, success: &Context) -> bool {
+    let clusters = failure
+        .seen_in
+        .zip(success.state.known_cluster_at(success.facts.server));
+    failure.may_be_of_user(success.facts.user) && clusters.is_none_or(|(failed, succeeded)| failed == succeeded)
+}
+
+/// Ends the episodes of the config resources and groups that have no error in a response.
+fn on_successful_resources(context: &Context, out: &mut Recorder) {
+    let facts = context.facts;
+    // A tool that cannot describe a group as a classic one goes on to the consumer protocol (KIP-848).
+    let classic = (facts.kind.key == CONSUMER_GROUP_DESCRIBE_REQUEST.key).then_some(DESCRIBE_GROUPS_REQUEST.key);
+    for api in classic.into_iter().chain([facts.kind.key]) {
+        let requests = Component::Client(facts.client, Some(api));
+        // The messages with records are large, and have no such resources.
+        if !facts.partitions.is_empty() || !out.engine().has_open_target(requests) {
+            continue;
+        }
+        for resource in facts
+            .errors
+            .successful_resources(facts.kind, &facts.message, &context.state.names)
+        {
+            out.recovery(requests, Detail::Resource(hash_of(resource)), |failure| {
+                is_comparable(failure, context)
+            });
         }
     }
 }

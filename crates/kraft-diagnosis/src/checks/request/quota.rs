@@ -70,11 +70,12 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     );
     let remedy = "Check its quotas (kafka-configs.sh)";
 
-    let failure = Failure::new(&THROTTLED, facts.pdu_ref())
+    let mut failure = Failure::new(&THROTTLED, facts.pdu_ref())
         .saying(text, remedy)
         .given(Circumstance::MayBeIntended);
     // A client that is throttled for long gets few responses, so each of them counts.
     if pause >= SAME_EVENT {
+        failure.announced_end = facts.now + pause;
         out.past_failure(context.requests(), failure.setback()).because(cause);
     } else {
         out.failure(context.requests(), failure).because(cause);

@@ -178,7 +178,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
             continue;
         };
         let has_worked_since =
-            state.host_facts(server.host).last_quorum_response_at > Some(cause.occurrences.first.time);
+            state.activity_in(state.cluster_at(server)).last_quorum_response_at > Some(cause.occurrences.first.time);
         if with_scram.contains(&server) && !has_worked_since && client.host != server.host {
             by_hosts.entry([client.host, server.host]).or_default().push(cause.id);
         }
@@ -204,7 +204,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 fn is_quorum_silent(context: &Context) -> bool {
     context
         .state
-        .host_facts(context.facts.server.host)
+        .activity_in(context.cluster())
         .last_quorum_response_at
         .is_some_and(|heard_at| context.facts.now - heard_at >= LATE_RESPONSE)
 }

@@ -109,7 +109,7 @@ fn one_voter_with_another_cluster_id_leaves_the_quorum_its_leader() {
         .with_related()
         .map(|entry| entry.rule.as_str())
         .collect();
-    assert_eq!(rules, ["wrong_cluster"], "{report}");
+    assert_eq!(rules, ["wrong_cluster", "node_stuck"], "{report}");
 }
 
 #[test]

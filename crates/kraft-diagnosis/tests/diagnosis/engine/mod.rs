@@ -7,3 +7,4 @@ mod past;
 mod problems;
 mod status;
 mod variants;
+mod verdicts;

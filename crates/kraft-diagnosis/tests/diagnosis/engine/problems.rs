@@ -169,12 +169,24 @@ fn the_report_says_if_a_response_has_more_errors_than_are_followed() {
 
 #[test]
 fn one_fault_is_one_entry_with_one_piece_of_advice() {
-    for (name, rule, consequences) in [
-        ("acl-stops-replication", "access_denied", 2),
-        ("compacted-tail", "group_stuck", 2),
+    for (name, rule, consequences, warnings) in [
+        // The producer repeats writes that have timed out after their append, which has a remedy of its own.
+        (
+            "acl-stops-replication",
+            "access_denied",
+            2,
+            &["retry_without_idempotence"][..],
+        ),
+        ("compacted-tail", "group_stuck", 2, &[]),
     ] {
         let report = report_of_recording(name);
-        let entry = only_alarm(&report);
+        let [entry] = &report.problems[..] else {
+            panic!("{report}")
+        };
+        assert_eq!(
+            Vec::from_iter(report.warnings.iter().map(|it| it.rule.as_str())),
+            warnings
+        );
         assert_eq!((entry.rule.as_str(), entry.related.len()), (rule, consequences));
         assert_ne!(entry.remedy.to_string(), "");
         for related in &entry.related {

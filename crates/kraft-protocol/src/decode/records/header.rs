@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use super::layout::{
-    ATTRIBUTES_AT, BASE_TIMESTAMP_AT, CONTROL_BIT, CRC_AT, LAST_OFFSET_DELTA_AT, LOG_OVERHEAD, MAGIC_AT,
-    MAX_TIMESTAMP_AT, PRODUCER_ID_AT, RECORD_COUNT_AT, RECORDS_AT, TRANSACTIONAL_BIT, batch_size, bytes_at,
+    ATTRIBUTES_AT, BASE_SEQUENCE_AT, BASE_TIMESTAMP_AT, CONTROL_BIT, CRC_AT, LAST_OFFSET_DELTA_AT, LOG_OVERHEAD,
+    MAGIC_AT, MAX_TIMESTAMP_AT, PRODUCER_ID_AT, RECORD_COUNT_AT, RECORDS_AT, TRANSACTIONAL_BIT, batch_size, bytes_at,
 };
 use crate::bytes::{ByteReader, WorkBudget};
 use crate::decode::compression::{Codec, DecompressOutcome, MAX_BATCH_SIZE, decompress, max_size_for_analysis};
@@ -104,6 +104,14 @@ impl<'a> BatchHeader<'a> {
     pub fn producer_id(&self) -> Option<i64> {
         let id = i64::from_be_bytes(bytes_at(self.bytes?, PRODUCER_ID_AT)?);
         if id >= 0 { Some(id) } else { None }
+    }
+
+    /// The producer id and the sequence number of the first record, by which a broker recognizes a retry (KIP-98).
+    pub fn sequence(&self) -> Option<(i64, i32)> {
+        Some((
+            self.producer_id()?,
+            i32::from_be_bytes(bytes_at(self.bytes?, BASE_SEQUENCE_AT)?),
+        ))
     }
 
     /// Whether the batch belongs to one of the `aborted` transactions, each of which is a producer id and a first

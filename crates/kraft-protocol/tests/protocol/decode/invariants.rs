@@ -213,6 +213,28 @@ fn assert_is_prefix(cut: &[TapeEvent], whole: &[TapeEvent], captured: u32) {
     let same = iter::zip(cut, whole)
         .take_while(|(cut, whole)| normalized(cut) == normalized(whole))
         .count();
+    // An older layout is only used for a whole message, so a cut one has the tape of an unknown version.
+    let is_older_layout = |event: &TapeEvent| {
+        matches!(
+            event,
+            TapeEvent::Fault {
+                fault: Fault::OlderLayout { .. },
+                ..
+            }
+        )
+    };
+    if let Some(TapeEvent::Fault {
+        fault: Fault::UnknownVersion { .. },
+        ..
+    }) = cut.get(same)
+    {
+        assert!(whole.iter().any(is_older_layout), "of {captured} bytes: {cut:?}");
+        assert!(
+            !cut[same..].iter().any(|event| matches!(event, TapeEvent::Open { .. })),
+            "{cut:?}"
+        );
+        return;
+    }
     let is_raw = |event: &TapeEvent| match *event {
         TapeEvent::Leaf { field, at, len, .. } => field == header::UNDECODED && at + len == captured,
         _ => false,

@@ -14,23 +14,23 @@ use crate::checks::pair::Pair;
 
 pub(super) const PAIRS: &[Pair] = &[
     Pair {
-        rule: "never_registers",
-        triggers: |scenario| fetch_log_for(scenario, 30_000),
+        rule: "node_stuck",
+        triggers: |scenario| fetch_log_for(scenario, 45_000),
         does_not_trigger: |scenario| {
             register_broker(scenario, &registration(2), 7);
-            fetch_log_for(scenario, 30_000);
+            fetch_log_for(scenario, 45_000);
         },
         field: "",
         evidence_frame: Some(2),
-        text: "Node 2 fetches the metadata log but does not register. Check its log for what it is waiting on. A broker can only register with a leader listed in its controller.quorum.voters",
+        text: "Node 2 fetches the metadata log but does not register. See its log. A broker can only register with a leader listed in its controller.quorum.voters",
     },
     Pair {
-        rule: "never_registers",
-        triggers: |scenario| fetch_log_for(scenario, 31_000),
-        does_not_trigger: |scenario| fetch_log_for(scenario, 29_999),
+        rule: "node_stuck",
+        triggers: |scenario| fetch_log_for(scenario, 46_000),
+        does_not_trigger: |scenario| fetch_log_for(scenario, 44_999),
         field: "",
         evidence_frame: Some(2),
-        text: "Node 2 fetches the metadata log but does not register. Check its log for what it is waiting on. A broker can only register with a leader listed in its controller.quorum.voters",
+        text: "Node 2 fetches the metadata log but does not register. See its log. A broker can only register with a leader listed in its controller.quorum.voters",
     },
     Pair {
         rule: "node_has_leader_id",
@@ -80,9 +80,9 @@ fn controllers_need_not_register_as_brokers() {
             scenario.request(connection, FETCH_VERSION, &fetch_request(node, CLUSTER, 3));
             scenario.respond(connection, &partition_error_with_leader(0, 3000, 3));
         }
-        scenario.pause(40_000);
+        scenario.pause(50_000);
     }
-    assert_eq!(finding_texts(&scenario, "never_registers"), [""; 0]);
+    assert_eq!(finding_texts(&scenario, "node_stuck"), [""; 0]);
 }
 
 #[test]

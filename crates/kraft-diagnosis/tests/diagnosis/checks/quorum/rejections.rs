@@ -185,7 +185,7 @@ fn an_offset_or_position_that_stays_out_of_range_is_a_problem() {
         fetch_snapshot(&mut of_snapshot, false, 99);
         of_snapshot.pause(2000);
     }
-    assert_eq!(reported_rules(&of_log), ["log_fetch_fails", "(controller_rejected)"]);
+    assert_eq!(reported_rules(&of_log), ["node_stuck", "(controller_rejected)"]);
     assert_eq!(reported_rules(&of_snapshot), ["snapshot_fetch_loop"]);
     assert_eq!(report(&of_snapshot).problems[0].related[0].rule, "controller_rejected");
 }

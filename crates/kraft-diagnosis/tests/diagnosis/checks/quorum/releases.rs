@@ -14,11 +14,11 @@ pub(super) const PAIRS: &[Pair] = &[Pair {
     does_not_trigger: |scenario| restart_with_version(scenario, "3.9.1"),
     field: "",
     evidence_frame: Some(3),
-    text: "Node 9 runs Kafka 3.7, but metadata.version 21 (3.9-IV0) is finalized. It has restarted. If its log shows \
+    text: "Node 9 runs Kafka 3.7, but metadata.version 21 (3.9-IV0) is finalized. If its log shows \
         that it cannot read this level, upgrade it",
 }];
 
-/// Node 9 reads a finalized feature level from the metadata log, and restarts with Kafka `version`.
+/// Node 9 reads a finalized feature level from the metadata log, and restarts twice with Kafka `version`.
 fn restart_with_version(scenario: &mut Scenario, version: &'static str) {
     let kafka = StrBytes::from_static_str("apache-kafka-java");
     let api_versions = ApiVersionsRequest::default()
@@ -36,7 +36,9 @@ fn restart_with_version(scenario: &mut Scenario, version: &'static str) {
             batch(40, 0, &[record(0, &feature_level("metadata.version", 21))]),
         ),
     );
-    let connection = scenario.connect(HOST_1);
-    scenario.request(connection, 3, &api_versions);
-    scenario.request(connection, 12, &log_fetch_request(9, 41));
+    for _ in 0..2 {
+        let connection = scenario.connect(HOST_1);
+        scenario.request(connection, 3, &api_versions);
+        scenario.request(connection, 12, &log_fetch_request(9, 41));
+    }
 }

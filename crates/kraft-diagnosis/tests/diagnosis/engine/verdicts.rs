@@ -1,0 +1,229 @@
+//! Tests which cluster, period and success a failure belongs to, with the captures in `captures/verdicts`.
+
+use std::fmt::Write;
+use std::time::Duration;
+
+use expect_test::expect;
+use kraft_report::{Report, Verdict};
+use kraft_testing::accidents::later;
+use kraft_testing::frames::{Frame, frames_in};
+use kraft_testing::recordings::{alarms, only_alarm, read_capture, report_of_frames};
+
+fn capture(name: &str) -> Vec<u8> {
+    read_capture(format!("captures/verdicts/{name}.pcap.zst"))
+}
+
+fn report(name: &str) -> Report {
+    kraft_capture::report_from(&capture(name)[..]).expect("the capture should be valid")
+}
+
+/// The verdict of each capture, and its problems and warnings with their related entries.
+fn summary(names: &[&str]) -> String {
+    let mut text = String::new();
+    for name in names {
+        let report = report(name);
+        let _ = writeln!(text, "{name}: {:?}", report.verdict);
+        for entry in alarms(&report).flat_map(|entry| std::iter::once(entry).chain(&entry.related)) {
+            let _ = writeln!(text, "  {}, {}: {}", entry.rule, entry.state, entry.text);
+        }
+    }
+    text
+}
+
+#[test]
+fn healthy_clusters_stay_healthy_when_they_follow_each_other_on_one_host() {
+    let mut names = [
+        "sequence-healthy",
+        "brokers-exit",
+        "restart-broker",
+        "restart-controller",
+        "shutdown-three-brokers",
+        "voter-replaced",
+    ];
+    for pause in [0, 1, 10, 30, 120, 600].map(Duration::from_secs) {
+        let mut sequence: Vec<Frame> = Vec::new();
+        let mut next_start = Duration::from_secs(1_900_000_000);
+        for name in names {
+            let frames = frames_in(&capture(name));
+            sequence.extend(later(&frames, next_start.saturating_sub(frames[0].0)));
+            next_start = sequence[sequence.len() - 1].0 + pause;
+        }
+        let report = report_of_frames(&sequence);
+        assert_eq!(report.verdict, Verdict::Ok, "{names:?}, {pause:?}: {report}");
+        names.rotate_left(1);
+    }
+}
+
+#[test]
+fn another_cluster_or_resource_does_not_end_a_failure() {
+    expect![[r#"
+        isr-beside-other-cluster: Problems
+          replica_out_of_sync, ongoing: Broker 3 has dropped out of the in-sync replicas (ISR) of orders-0, and has not returned
+        rejected-in-sequence: Problems
+          request_failed, ongoing: Client client-id cannot be a member of group grp: SubscribedTopicRegex `[` is not a valid regular expression: missing closing ]
+          request_failed, ongoing: Client client-id cannot complete ConsumerGroupHeartbeat requests: GroupId can't be empty
+        config-rejected: Problems
+          request_failed, ongoing: Client adminclient-7 cannot change the configuration of topic bar: a configuration is invalid
+          request_failed, ongoing: Client adminclient-7 cannot change the configuration of topic baz: the broker does not know this topic or partition
+    "#]].assert_eq(&summary(&[
+        "isr-beside-other-cluster",
+        "rejected-in-sequence",
+        "config-rejected",
+    ]));
+}
+
+#[test]
+fn a_failure_ends_if_nobody_needs_to_repeat_it() {
+    expect![[r#"
+        voter-replaced: Ok
+        route-works-again: Warnings
+          handshake_incomplete, ended: 10.83.140.200 repeated its SYN to 10.83.0.2:9092 after the SYN-ACK 12 times in 26 s, without completing the connection
+          handshake_incomplete, ended: 10.83.131.12 repeated its SYN to 10.83.0.2:9092 after the SYN-ACK 12 times in 16 s, without completing the connection
+        brokers-move: Ok
+    "#]].assert_eq(&summary(&["voter-replaced", "route-works-again", "brokers-move"]));
+}
+
+#[test]
+fn a_broker_that_has_served_clients_has_not_failed_to_start() {
+    expect![[r#"
+        brief-runs: Problems
+          lost_in_unclean_election, last seen: Partition topic165286175536393994-0 has lost records: it had reached offset 2, and then ended at 1
+          unclean_election, last seen: Broker 1 became the leader of topic165286175536393994-0 in an unclean election, so any acknowledged records that it lacks are lost
+    "#]].assert_eq(&summary(&["brief-runs"]));
+}
+
+#[test]
+fn a_node_that_does_not_get_in_is_a_problem() {
+    expect![[r#"
+        node-renamed: Problems
+          node_stuck, ongoing: kafka-1.shop.example (does not resolve) and kafka-3.shop.example (does not resolve) cannot be reached, and the quorum had no leader for the last 48 s
+        node-slow-link: Problems
+          node_stuck, ongoing: Node 2 made no progress in the metadata log for the last 37 s. It last asked kafka-1.shop.example/10.82.0.11:9093. Its last requests got no complete response in time
+        node-old-controller: Problems
+          old_node, ongoing: Node 4 runs Kafka 3.9, but metadata.version 33 (4.4-IV2) is finalized
+    "#]].assert_eq(&summary(&["node-renamed", "node-slow-link", "node-old-controller"]));
+}
+
+#[test]
+fn a_slow_period_has_its_own_numbers() {
+    expect![[r#"
+        slow-after-healthy: Problems
+          produce_slow, ongoing: 10.0.0.2:9092 takes 600 ms per Produce request from shop on average
+        slow-in-the-middle: Warnings
+          produce_slow, ended: 10.0.0.2:9092 takes 518 ms per Produce request from shop on average
+        slow-hiccup: Ok
+    "#]]
+    .assert_eq(&summary(&["slow-after-healthy", "slow-in-the-middle", "slow-hiccup"]));
+}
+
+#[test]
+fn an_offset_that_two_brokers_assign_is_a_loss() {
+    expect![[r#"
+        two-leaders-acknowledge: Problems
+          log_truncated, last seen: Partition cart.updated-0 lost at least one acknowledged record: 10.83.0.2:9092 had acknowledged offset 212, and then 10.83.0.3:9092 assigned offset 205. Client cart-updated-api used acks=1
+          retriable_error, ongoing: Client media-updated-api (user app) cannot produce to partition media.updated-0: the request timed out on 10.83.0.2:9092
+          slow_responses, ongoing: Requests to 10.83.0.2:9092 are slow: responses take up to 21.1 s (Produce from media-updated-api)
+        offsets-busy-split: Problems
+          log_truncated, last seen: Partition orders-0 lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 119, and then 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
+        offsets-failover: Problems
+          log_truncated, last seen: Partition orders-0 lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 119, and then 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
+        offsets-far-back: Problems
+          log_truncated, last seen: Partition orders-0 lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 100, and then 10.0.0.3:9092 assigned offset 30. Client shop used acks=1
+        offsets-stale-leader-second: Problems
+          log_truncated, last seen: Partition orders-0 lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 105, and then 10.0.0.3:9092 assigned offset 105. Client billing used acks=1
+    "#]].assert_eq(&summary(&[
+        "two-leaders-acknowledge",
+        "offsets-busy-split",
+        "offsets-failover",
+        "offsets-far-back",
+        "offsets-stale-leader-second",
+    ]));
+}
+
+#[test]
+fn a_retry_after_an_error_that_follows_the_append_may_duplicate_records() {
+    expect![[r#"
+        duplicate-after-7: Warnings
+          retry_without_idempotence, last seen: Client shop sent 1 record to orders-0 again although the first attempt may have been appended, so they may be written twice
+        duplicate-after-20: Warnings
+          retry_without_idempotence, last seen: Client shop sent 1 record to orders-0 again although the first attempt may have been appended, so they may be written twice
+        duplicate-control: Ok
+    "#]].assert_eq(&summary(&[
+        "duplicate-after-7",
+        "duplicate-after-20",
+        "duplicate-control",
+    ]));
+}
+
+#[test]
+fn repeated_offsets_with_another_explanation_are_no_loss() {
+    for name in [
+        "copied-cluster-id",
+        "copied-id-other-brokers",
+        "idempotent-retry",
+        "overtaken",
+        "proxy",
+        "recreated",
+        "recreated-late",
+        "recreated-twice",
+        "retry-of-unseen",
+        "two-clusters",
+        "two-unknown-clusters",
+    ] {
+        assert_eq!(report(&format!("offsets-{name}")).verdict, Verdict::Ok, "{name}");
+    }
+}
+
+#[test]
+fn a_broker_that_returns_on_another_port_is_no_duplicate() {
+    let text = format!("{:?}", report("brokers-move"));
+    assert!(
+        text.contains("has likely restarted") && !text.contains("Two brokers"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_throttle_lasts_for_its_throttle_time() {
+    let text = report("long-throttles").to_string();
+    assert!(
+        text.contains("7 times in 44 s") && text.contains("05:38:51 to 05:40:53"),
+        "{text}"
+    );
+}
+
+#[test]
+fn an_earlier_blip_does_not_hide_flapping() {
+    assert!(report("flapping-after-blip").to_string().contains("on and off"));
+}
+
+#[test]
+fn a_name_with_the_same_first_label_is_another_name() {
+    expect!["10.0.0.7 failed to resolve kafka.staging.example.com (20 times in 38 s): the DNS server 10.0.0.53 says that the name does not exist"].assert_eq(&report("dns-same-first-label").notes[0].text);
+}
+
+#[test]
+fn nagles_delay_is_the_wait_for_the_ack() {
+    expect!["Small requests from rdkafka wait until earlier data is acknowledged, which takes 43 ms (likely Nagle's algorithm)"].assert_eq(&report("nagle-tls-keys").notes[0].text);
+}
+
+#[test]
+fn queued_writes_point_to_the_followers() {
+    let report = report("slow-follower-at-client");
+    assert!(
+        only_alarm(&report).remedy.contains("it also waits for them (acks=all)"),
+        "{report}"
+    );
+}
+
+#[test]
+fn the_first_start_of_a_later_cluster_excuses_nothing() {
+    let mut sequence = frames_in(&read_capture("captures/faults/problem-dead-port.pcap"));
+    let healthy = frames_in(&capture("sequence-healthy"));
+    let gap = healthy[0]
+        .0
+        .saturating_sub(sequence[sequence.len() - 1].0 + Duration::from_secs(3));
+    sequence = later(&sequence, gap);
+    sequence.extend(healthy);
+    assert_eq!(only_alarm(&report_of_frames(&sequence)).rule, "controller_unreachable");
+}

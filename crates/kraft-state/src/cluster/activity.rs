@@ -1,0 +1,120 @@
+//! When each cluster was last in use, and whether its controllers could be reached.
+//!
+//! A capture may outlast a cluster, as that of a test suite does. The silence after its end says nothing about its nodes.
+
+use std::cell::OnceCell;
+
+use foldhash::HashMap;
+use kraft_protocol::util::{Cache, Endpoint, FrameRef, Name, Timestamp};
+
+use super::MAX_CLUSTERS;
+use super::key::ClusterKey;
+use crate::thresholds::MAX_ACTIVE_CONTROLLER_SILENCE;
+use crate::{Connection, State};
+
+/// The latest responses and failures of the servers of one cluster.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ClusterActivity {
+    /// The last two servers that served a controller API, newest first, each with the time. Two are enough to know when any
+    /// server other than a given one has last responded.
+    recent_controllers: [Option<(Endpoint, Timestamp)>; 2],
+    /// The last time that a connection to a controller failed while no other controller responded.
+    pub cut_off_at: Option<Timestamp>,
+    /// The time at which a controller last responded to a quorum request.
+    pub last_quorum_response_at: Option<Timestamp>,
+    /// The last frame in which a connection was attempted or closed.
+    last_tcp_event: Option<FrameRef>,
+}
+
+impl ClusterActivity {
+    /// Whether a server other than `address` has responded as a controller after `since`, and recently.
+    pub fn has_other_controller_responded(&self, address: Endpoint, since: Timestamp, now: Timestamp) -> bool {
+        self.recent_controllers
+            .iter()
+            .flatten()
+            .any(|&(other, time)| other != address && time > since && now - time < MAX_ACTIVE_CONTROLLER_SILENCE)
+    }
+
+    /// Records a response to an API that only controllers support.
+    pub(crate) fn record_controller_response(&mut self, address: Endpoint, now: Timestamp) {
+        if self.recent_controllers[0].is_some_and(|(newest, _)| newest != address) {
+            self.recent_controllers[1] = self.recent_controllers[0];
+        }
+        self.recent_controllers[0] = Some((address, now));
+    }
+}
+
+/// The activity of all clusters.
+#[derive(Debug, Default)]
+pub(crate) struct Activities {
+    by_cluster: Cache<ClusterKey, ClusterActivity, MAX_CLUSTERS>,
+    /// The last frame of each cluster that has ended. It is computed on demand, and dropped when connections change.
+    pub(crate) ends: OnceCell<HashMap<ClusterKey, FrameRef>>,
+}
+
+impl State {
+    /// The latest responses and failures in a cluster.
+    pub fn activity_in(&self, cluster: ClusterKey) -> ClusterActivity {
+        self.cluster
+            .activities
+            .by_cluster
+            .get(&cluster)
+            .copied()
+            .unwrap_or_default()
+    }
+
+    /// The activity in a cluster, for updating.
+    pub(crate) fn activity_mut(&mut self, cluster: ClusterKey) -> &mut ClusterActivity {
+        self.cluster.activities.by_cluster.entry(cluster)
+    }
+
+    /// Records that a connection to a server was attempted or closed.
+    pub fn record_tcp_event(&mut self, client_host: Name, server: Endpoint, at: FrameRef) {
+        self.cluster.activities.ends.take();
+        // Any other server may belong to the next cluster on the same host.
+        if self.known_cluster_at(server).is_some() || self.advertised_to(client_host, server).is_some() {
+            self.activity_mut(self.cluster_on_path(client_host, server))
+                .last_tcp_event = Some(at);
+        }
+    }
+
+    /// The frame at which a cluster is judged. If its id is known and all its connections are closed, that is its last
+    /// packet, including failed attempts to reach it. Otherwise, it is the latest frame of the capture.
+    ///
+    /// This may visit all connections, so only call it at the end of the capture.
+    pub fn end_of(&self, cluster: ClusterKey) -> FrameRef {
+        let ends = self.cluster.activities.ends.get_or_init(|| self.find_ends());
+        ends.get(&cluster).copied().unwrap_or(self.latest_frame())
+    }
+
+    fn find_ends(&self) -> HashMap<ClusterKey, FrameRef> {
+        let mut ends = HashMap::default();
+        for (cluster, activity) in self.cluster.activities.by_cluster.iter() {
+            if let (Some(last), Some(_)) = (
+                activity.last_tcp_event,
+                self.known_cluster_id(self.cluster_name(cluster)),
+            ) {
+                ends.insert(cluster, last);
+            }
+        }
+
+        for connection in self.connections() {
+            let cluster = self.cluster_of_connection(connection);
+            if !connection.is_closed() {
+                ends.remove(&cluster);
+            } else if let (Some(end), Some(last)) = (ends.get_mut(&cluster), self.last_frame_of(connection)) {
+                *end = std::cmp::max_by_key(*end, last, |at| at.frame);
+            }
+        }
+        ends
+    }
+
+    /// The cluster that a connection has led to. Its server may belong to another one by now.
+    fn cluster_of_connection(&self, connection: &Connection) -> ClusterKey {
+        let server = connection.endpoints[connection.likely_client().other() as usize];
+        match connection.session.cluster.or(connection.parties.cluster()) {
+            Some(id) => self.key_for_id(id, server.host),
+            None => self.cluster_at(server),
+        }
+    }
+}
