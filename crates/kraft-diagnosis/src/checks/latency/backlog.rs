@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Name, OrderBy, PduRef};
 use kraft_state::facts::{ClientKey, TopicPartition};
-use kraft_state::thresholds::{EPISODE_GAP, MIN_SUSTAINED_TIME, REPEATED};
+use kraft_state::thresholds::{EPISODE_GAP, MIN_SUSTAINED_TIME, REPEATED, WINDOW};
 use kraft_state::{
     CommitTrend, ConnectionRole, ConsumedPartition, CurrentOffsets, GroupMember, GroupProgress, LagSample, LagTrend,
     Occurrences, Phase, ReaderId, State,
@@ -228,13 +228,15 @@ impl Backlog {
             .and_then(GroupProgress::fetch_trend)
             .filter(|pace| pace.last.response.time == last.time && pace.is_falling_behind());
         if let Some(pace) = of_group.or(own.map(|backlog| backlog.trend)) {
+            // A slow consumer rarely fetches, so the growth is found late. It began at the lowest lag, unless that is long ago.
+            let lowest = Some(pace.best.response).filter(|lowest| last.time - lowest.time < WINDOW);
             return Some(Backlog {
                 client,
                 target,
                 is_fetched: false,
                 group,
                 pace,
-                seen: Occurrences::once(last),
+                seen: lowest.map_or(Occurrences::once(last), |lowest| Occurrences::new(lowest, last, 2)),
             });
         }
         let CommitTrend {

@@ -183,3 +183,9 @@ fn a_producer_that_sends_by_a_timer_does_not_wait_for_its_records() {
         assert_eq!(report.verdict, Verdict::Ok, "{report}");
     }
 }
+
+#[test]
+fn a_growing_lag_begins_at_its_lowest_value_and_not_after_the_consumers_pause() {
+    let problem = &report("slow-java-consumer").problems[0];
+    assert_eq!((problem.first_frame, problem.proof[1].frame), (221, 221));
+}
