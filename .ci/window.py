@@ -277,8 +277,8 @@ class Window(unittest.TestCase):
     def test_the_menu_opens_the_tables(self):
         self.wireshark = self.start([*AS_USER, "wireshark", "-r", "duplicate.pcap"], env=self.env, cwd=self.home)
         entries = {
-            "Kafka KRaft Timeline": ["Down"],
-            "Kafka KRaft Clients": ["Down", "Down"],
+            "Kafka KRaft Timeline": ["Down"] * 2,
+            "Kafka KRaft Clients": ["Down"] * 3,
             "Kafka KRaft Brokers": ["Up", "Up", "Right"],
             "Service Response Time": ["Up", "Right", "Up"],
         }
@@ -295,6 +295,60 @@ class Window(unittest.TestCase):
             return "consumer-pill-1" in self.clipboard()
 
         self.until("the rows", copies_the_consumer)
+
+    def test_a_table_has_the_verbose_columns_and_names_its_entries(self):
+        self.launch("-r", "stuck.pcap", "-z", "kraft,groups")
+        self.until("the rows", lambda: self.click_from_corner("Kafka KRaft Groups", 230, 23) or "pill" in self.clipboard())
+        self.assertRegex(self.clipboard(), "Group +Cluster +Status +State +Lag +Lag known in")
+        self.assertRegex(self.clipboard(), "pill +Problem 1 ")
+        self.assertNotIn("is stuck", self.clipboard())
+
+    def details(self, title, *keys):
+        """The visible lines of the packet details, after pressing some keys there."""
+        self.press(title, "shift")
+        self.tool("xdotool", "mousemove", "300", "600", "click", "1")
+        self.press(title, *keys, "ctrl+alt+shift+a")
+        return self.clipboard()
+
+    def test_one_click_shows_the_records_and_what_is_collapsed_stays_so(self):
+        self.launch("-r", "formats.pcap", "-Y", "kraft.request and kraft.value")
+        first, second, *_ = [row[0] for row in self.until("the packets", lambda: self.rows("formats.pcap"))]
+        self.select("formats.pcap", first)
+        opened = self.details("formats.pcap", "Home", "End", "Right")
+        self.assertIn("Record: offset", opened)
+        self.assertNotIn("Value Length", opened)
+
+        lines = [line.strip() for line in opened.splitlines()]
+        # Wireshark expands the selected item in the next packet, so this leaves it.
+        self.details("formats.pcap", "Home", *["Down"] * lines.index("Topic Data: 1"), "Left", "Up")
+        self.press("formats.pcap", "ctrl+r")
+        self.select("formats.pcap", second)
+        collapsed = self.details("formats.pcap")
+        self.assertIn("Topic Data", collapsed)
+        self.assertNotIn("Record: offset", collapsed)
+
+    def test_one_click_shows_the_listeners_and_features(self):
+        self.launch("-r", "duplicate.pcap")
+        self.select("duplicate.pcap", 36)
+        self.assertRegex(self.details("duplicate.pcap", "Home", "End", "Right"), "(?s)Listener: .*19092.*Feature: .*metadata.version")
+
+    def test_the_browser_gets_a_private_page_that_is_removed_on_exit(self):
+        browser = self.home / "xdg-open"
+        browser.write_text('#!/bin/sh\necho "$1" > "$HOME/url"\n')
+        browser.chmod(0o755)
+        self.env["PATH"] = f"{self.home}:{self.env['PATH']}"
+        self.launch("-r", "duplicate.pcap")
+        self.until("the packets", lambda: self.rows("duplicate.pcap"))
+        self.press("duplicate.pcap", "alt+k", "b")
+        url = self.until("the browser", lambda: (self.home / "url").exists() and (self.home / "url").read_text())
+
+        page = Path(url.strip().removeprefix("file://"))
+        self.assertIn(TWO_BROKERS, page.read_text())
+        self.assertEqual([path.stat().st_mode & 0o777 for path in (page.parent, page)], [0o700, 0o600])
+        self.assertIn(f"If no browser opens, open {page}", self.shown())
+        self.press("duplicate.pcap", "ctrl+q")
+        self.assertEqual(self.wireshark.wait(60), 0)
+        self.assertFalse(page.parent.exists())
 
     def test_the_window_shows_what_copy_gives(self):
         self.open("duplicate.pcap", "-r", "duplicate.pcap")

@@ -105,6 +105,12 @@ extern "C" fn kraft_add_builtin_port(port: u16) {
     with_plugin(|plugin| plugin.analysis.on_builtin_port(port));
 }
 
+/// Adds a port that the user has named as that of brokers.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_add_broker_port(port: u16) {
+    with_plugin(|plugin| plugin.analysis.on_broker_port(port));
+}
+
 /// Whether TLS on this port is assumed to carry Kafka.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_is_tls_port(port: u16) -> c_int {

@@ -11,11 +11,10 @@ use kraft_protocol::schema::FilterValue;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
 
 use super::aliases::referenced_aliases;
-use super::exports;
 use super::frames::FrameNumbers;
 use super::panics::panic_for_test;
 use super::registry::{Registry, registry};
-use super::sys;
+use super::{exports, sys};
 
 impl sys::kraft_segment {
     /// Converts the segment for the analysis.
@@ -85,11 +84,8 @@ impl sys::kraft_pdu {
             }
         }
 
-        if self.is_visible != 0
-            || self.needs_payloads != 0
-            || self.needs_all_faults != 0
-            || exports::needs_all_records()
-        {
+        let shows_records = self.is_visible != 0 || self.needs_transcript != 0;
+        if shows_records || self.needs_payloads != 0 || self.needs_all_faults != 0 || exports::needs_all_records() {
             return || RecordsWanted::All;
         }
         if self.needs_builtin_fields != 0 && referenced_aliases(self).iter().any(|alias| alias.needs_records()) {

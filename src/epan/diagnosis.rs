@@ -135,20 +135,16 @@ impl DiagnosisWindow {
         self.text.as_ptr()
     }
 
-    /// Saves the report as HTML in a new file, and returns a status message for the user. `capture` is the file
-    /// that Wireshark has open, if it has a name.
-    pub(super) fn save(&self, path: &str, capture: Option<&Path>, is_masked: bool) -> String {
-        let Some(report) = self.current_report(is_masked) else {
-            return "There is no report to save.".to_owned();
-        };
-        match write_html_file(&report, path, capture) {
-            Ok(()) if is_masked => format!("Saved {path}, with masked names."),
-            Ok(()) => format!("Saved {path}. It has the real names: to replace them, click Mask first."),
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-                format!("Not saved: {path} exists. Choose another name.")
-            }
-            Err(error) => format!("Not saved: {path} cannot be written: {error}."),
-        }
+    /// Saves the report as HTML in a new file. `capture` is the file that Wireshark has open, if it has a name.
+    ///
+    /// # Errors
+    /// Returns a message for the user if there is no report, or if the file exists or cannot be written.
+    pub(super) fn save(&self, path: &str, capture: Option<&Path>, is_masked: bool) -> Result<(), String> {
+        let report = self.current_report(is_masked).ok_or("There is no report to save.")?;
+        write_html_file(&report, path, capture).map_err(|error| match error.kind() {
+            ErrorKind::AlreadyExists => format!("Not saved: {path} exists. Choose another name."),
+            _ => format!("Not saved: {path} cannot be written: {error}."),
+        })
     }
 }
 

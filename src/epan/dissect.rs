@@ -364,3 +364,25 @@ unsafe extern "C" fn kraft_paint(packet: *mut sys::kraft_pdu) {
         catch_panic(|| paint::paint_failure(&unsafe { Packet::new(packet, &TextBuffer::default()) }));
     }
 }
+
+/// The lines of a PDU for *Follow Stream*, which are valid until the next call of an entry point.
+///
+/// # Safety
+/// `packet` must be [readable](super#pointers-from-c). It must be the PDU that [`kraft_decode`] has dissected last.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn kraft_transcript(packet: *const sys::kraft_pdu) -> *const c_char {
+    let lines = with_plugin(|plugin| {
+        // SAFETY: as the caller promises.
+        let pdu = unsafe { (*packet).as_pdu() };
+        let annotated = plugin
+            .analysis
+            .annotate(plugin.dissection.as_ref()?, &pdu, &plugin.tape);
+        plugin.text.clear();
+        paint::write_transcript(&annotated, &mut plugin.text);
+        plugin.text.push('\0');
+        Some(plugin.text.as_ptr().cast())
+    });
+    lines
+        .flatten()
+        .unwrap_or(c"Message on which the plugin failed\n".as_ptr())
+}

@@ -49,7 +49,7 @@ pub(super) struct Plugin {
     pub(super) paint: PaintState,
     /// The buffer for the texts of tree items.
     pub(super) item_text: TextBuffer,
-    /// The buffer for the rows of the statistics.
+    /// The buffer for the rows of the statistics, and the lines of *Follow Stream*.
     pub(super) text: String,
     /// The open tables and reports.
     pub(super) taps: Taps,

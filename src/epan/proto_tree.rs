@@ -226,6 +226,13 @@ impl<'p> Item<'p> {
         self
     }
 
+    /// Like [`subtree`](Self::subtree), but it is expanded until the user collapses one of its kind.
+    pub(super) fn expanded_subtree(self, filter: FilterId) -> Item<'p> {
+        // SAFETY: the function only throws for a subtree that is not registered.
+        unsafe { sys::proto_item_add_subtree(self.node, self.packet.registry.expanded_subtrees()[filter.index()]) };
+        self
+    }
+
     /// Shows a copy of `bytes` as a further data source. The ranges of the result's children refer to it.
     pub(super) fn with_data_source(self, name: &CStr, bytes: &[u8]) -> Item<'p> {
         let len = bytes.len() as u32;

@@ -137,7 +137,7 @@ pub(super) type ReferenceFlag = *const sys::hf_ref_type;
 pub(crate) struct Registry {
     /// The fields of the schema, in the order of [`schema::FILTERS`].
     pub(super) filters: &'static [sys::hf_register_info],
-    /// The subtrees of those fields, in the same order, and then that of the protocol.
+    /// The subtrees of those fields, in the same order, then that of the protocol, and then the expanded ones.
     pub(super) subtrees: &'static [c_int],
     /// The fields that need the decoded records of all topics, including the expert items of faults.
     pub(super) record_fields: Vec<HeaderField>,
@@ -167,6 +167,11 @@ impl Registry {
     #[inline]
     pub(crate) fn subtree(&self, filter: Option<FilterId>) -> c_int {
         self.subtrees[filter.map_or(schema::FILTERS.len(), FilterId::index)]
+    }
+
+    /// A second subtree for each filter, which starts expanded. Wireshark remembers the state of each subtree, not of each item.
+    pub(super) fn expanded_subtrees(&self) -> &[c_int] {
+        &self.subtrees[schema::FILTERS.len() + 1..]
     }
 
     /// Whether a filter, column or output option names this field.

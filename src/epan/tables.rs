@@ -154,7 +154,7 @@ extern "C" fn kraft_table_show(table: u32) {
         if !plugin.analysis.engine().depth.diagnoses() {
             show_message(table, describe_analysis_off("nothing was counted").to_string());
         } else if let Some(tap) = plugin.taps.get_mut(tap_of(table)) {
-            show_sections(table, tap.sections(&plugin.analysis));
+            show_sections(table, excerpts(tap, &plugin.analysis));
         }
     });
     // After a panic, the table says so, instead of showing outdated rows.
@@ -174,7 +174,14 @@ extern "C" fn kraft_table_reset(table: u32) {
 
 /// The content of the tap with this index for an empty capture.
 fn empty_sections(index: usize) -> Vec<TableSection> {
-    Tap::new(index).sections(&Analysis::default())
+    excerpts(&mut Tap::new(index), &Analysis::default())
+}
+
+fn excerpts(tap: &mut Tap, analysis: &Analysis) -> Vec<TableSection> {
+    tap.sections(analysis)
+        .into_iter()
+        .map(TableSection::into_excerpt)
+        .collect()
 }
 
 /// Replaces the rows of a table with a message.

@@ -72,7 +72,7 @@ extern "C" fn kraft_window_view(is_masked: c_int) -> sys::kraft_view {
     with_plugin(|plugin| plugin.window.fallback_view()).unwrap_or(NO_VIEW)
 }
 
-/// Saves the report as HTML in a new file, and returns a status message. `capture` is the path of the capture file, or
+/// Saves the report as HTML in a new file. Returns null, or an error message. `capture` is the path of the capture file, or
 /// empty. Both paths are UTF-8.
 ///
 /// # Safety
@@ -91,5 +91,8 @@ unsafe extern "C" fn kraft_window_save(path: *const c_char, capture: *const c_ch
         };
         plugin.window.save(&path, capture, is_masked != 0)
     });
-    with_plugin(|plugin| plugin.window.lend_text(status)).unwrap_or(ptr::null())
+    if status == Some(Ok(())) {
+        return ptr::null();
+    }
+    with_plugin(|plugin| plugin.window.lend_text(status.and_then(Result::err))).unwrap_or(c"Not saved.".as_ptr())
 }

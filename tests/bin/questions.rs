@@ -56,9 +56,9 @@ fn a_pipe_warns_of_an_unnamed_topic_before_it_ends() {
 fn the_table_of_clients_shows_who_leaks_connections() {
     expect![[r#"
         Clients
-        Client     Address    Bytes in  Bytes out  Connections  Max open  Software
-        audit-api  127.0.0.1     12331      65162           80        40  confluent-kafka-python 2.16.2-rdkafka-2.16.0
-        steady     127.0.0.1      4727       3875            2         1  confluent-kafka-python 2.16.2-rdkafka-2.16.0
+        Client     Address    Bytes sent  Bytes received  Connections  Max open  Software
+        audit-api  127.0.0.1       12331           65162           80        40  confluent-kafka-python 2.16.2-rdkafka-2.16.0
+        steady     127.0.0.1        4727            3875            2         1  confluent-kafka-python 2.16.2-rdkafka-2.16.0
         (-v, or verbose in tshark, adds: Authentication, Idempotent, Records/batch, Requests, Requests by API)
     "#]]
     .assert_eq(&run(&["--table", "clients", "captures/questions/leak.pcap.gz"]).stdout);
@@ -83,9 +83,9 @@ fn a_table_as_json_is_that_part_of_the_report() {
 fn a_verbose_table_has_the_requests_of_each_client() {
     expect![[r#"
         Clients
-        Client            Status  Address    Bytes in  Bytes out  Connections  Max open  Software                                      Authentication  Idempotent  Records/batch  Requests  Requests by API
-        console-producer  note    127.0.0.1      2336       1056            1         1  -                                             -               yes                     1        16  Produce 16 (0-21 s)
-        rdkafka           -       127.0.0.1       246       3104            2         1  confluent-kafka-python 2.16.2-rdkafka-2.16.0  none            -                       -         6  Metadata 4 (13 s)
+        Client            Status  Address    Bytes sent  Bytes received  Connections  Max open  Software                                      Authentication  Idempotent  Records/batch  Requests  Requests by API
+        console-producer  Note 1  127.0.0.1        2336            1056            1         1  -                                             -               yes                     1        16  Produce 16 (0-21 s)
+        rdkafka           -       127.0.0.1         246            3104            2         1  confluent-kafka-python 2.16.2-rdkafka-2.16.0  none            -                       -         6  Metadata 4 (13 s)
     "#]].assert_eq(&run(&["-v", "--table", "clients", LATE_NAME]).stdout);
 }
 
@@ -94,11 +94,12 @@ fn errors_name_the_topic_of_a_config_and_the_broker_that_forwards() {
     let capture = "captures/faults/clients-rejected-changes.pcap";
     expect![[r#"
         Errors
-        Client         Status   Error           Responses  Forwarded by  API                      Resource  Message
-        adminclient-5  problem  INVALID_CONFIG          1  1             IncrementalAlterConfigs  orders    Invalid value ...
-        adminclient-5  problem  INVALID_CONFIG          1  -             IncrementalAlterConfigs  orders    Invalid value ...
+        Client         Status     Error           Responses  Forwarded by  API                      Resource
+        adminclient-5  Problem 2  INVALID_CONFIG          1  1             IncrementalAlterConfigs  orders
+        adminclient-5  Problem 2  INVALID_CONFIG          1  -             IncrementalAlterConfigs  orders
         (-v, or verbose in tshark, adds: Message, First, Last, Server)
-    "#]].assert_eq(&run(&["--table", "errors", "--client", "adminclient-5", capture]).stdout);
+    "#]]
+    .assert_eq(&run(&["--table", "errors", "--client", "adminclient-5", capture]).stdout);
 }
 
 #[test]

@@ -125,3 +125,22 @@ fn in_a_browser_no_page_is_wider_than_a_phone() {
     let load = load_in_browser(|_| format!("<!DOCTYPE html><title></title><script>{script}</script>{frames}"));
     assert_eq!(between(&load.dom, "<title>", "</title>"), "0,0,0,0");
 }
+
+#[test]
+#[ignore = "needs Chromium"]
+fn in_a_browser_the_lanes_are_on_the_first_screen_the_reasons_are_in_print_and_the_tables_fit() {
+    let report = report_of_case("report-poison-pill");
+    let source = page(&report).replace('&', "&amp;").replace('"', "&quot;");
+    let script = "onload = () => { const page = document.querySelector('iframe').contentDocument; document.title = [
+        page.querySelector('#state-over-time').getBoundingClientRect().bottom < 1000,
+        page.querySelector('#problem-1 figure svg').getBoundingClientRect().height > 100,
+        [...page.querySelectorAll('.table')].every(table => table.scrollWidth <= table.clientWidth),
+        page.querySelector('#problem-1 .sequence').innerText] }";
+    let frame = format!("<iframe width=1600 height=1000 srcdoc=\"{source}\"></iframe>");
+    let load = load_in_browser(|_| format!("<!DOCTYPE html><title></title><script>{script}</script>{frame}"));
+    let result = between(&load.dom, "<title>", "</title>");
+    assert!(result.starts_with("true,true,true,"), "{result}");
+    for item in &report.problems[0].proof {
+        assert!(result.contains(&*item.reason), "{result}");
+    }
+}

@@ -302,7 +302,7 @@ fn preferences(out: &mut String) {
         &[
             "`kraft.tcp.port`",
             "9093",
-            "The ports of your KRaft controllers, to which the diagnosis applies other rules than to brokers. For a broker's port, use [Decode As](faq.md#why-is-nothing-decoded).",
+            "The ports of your KRaft controllers, to which the diagnosis applies other rules than to brokers. *Decode As* adds to this list. For a broker's port, prefer `kraft.broker_ports`.",
         ],
     );
     row(

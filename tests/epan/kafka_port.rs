@@ -468,3 +468,17 @@ fn frames(tshark: &Tshark, file: &str, arguments: &[&str]) -> BTreeSet<u32> {
     let printed = tshark.run(&[&["-r", file], arguments, &["-T", "fields", "-e", "frame.number"]].concat());
     printed.lines().filter_map(|line| line.parse().ok()).collect()
 }
+
+#[test]
+fn a_port_that_the_user_names_is_a_brokers_in_the_diagnosis() {
+    let capture = kraft_testing::recordings::read_capture("captures/verdicts/no-broker-31090.pcap.zst");
+    let file = tshark().write("no-broker-31090.pcap", &capture);
+    let expected = String::from_utf8(tshark().try_run_command(&["--port", "31090", &file]).stdout).expect("it is text");
+    assert!(expected.contains("(rule no_broker_found)"), "{expected}");
+    for option in ["-dtcp.port==31090,kraft", "-okraft.broker_ports:31090"] {
+        assert_eq!(
+            tshark().run(&["-q", "-r", &file, option, "-z", "kraft,report"]),
+            expected
+        );
+    }
+}

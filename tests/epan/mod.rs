@@ -18,6 +18,7 @@ mod failing_items;
 mod filters;
 mod first_bytes;
 mod floods;
+mod follow;
 mod golden;
 mod hosts;
 mod icmp;

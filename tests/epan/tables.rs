@@ -203,8 +203,8 @@ fn the_words_of_an_option_may_come_in_any_order() {
     let text = table(["mask", "client=feeder", filter]);
     expect_test::expect![[r#"
         Clients
-        Client    Address  Bytes in  Bytes out  Connections  Max open  Software
-        client-1  host-1       7960       3960            2         2  apache-kafka-java 4.2.0
+        Client    Address  Bytes sent  Bytes received  Connections  Max open  Software
+        client-1  host-1         7960            3960            2         2  apache-kafka-java 4.2.0
         (-v, or verbose in tshark, adds: Authentication, Idempotent, Records/batch, Requests, Requests by API)
     "#]]
     .assert_eq(&text);
@@ -293,13 +293,36 @@ pub(super) fn columns_in_window(result: &Value) -> BTreeMap<String, Vec<String>>
 
 #[test]
 #[ignore = "slow"]
-fn each_table_of_the_json_has_a_window_with_its_rows_and_only_its_columns() {
+fn each_table_of_the_json_has_a_window_with_its_rows_and_its_verbose_columns() {
+    let mut headings = String::new();
     let file = tshark().readable_copy(Path::new("captures/faults/report-poison-pill.pcap"));
     for (name, rows) in read(&["-r", &file, "-z", "kraft,json"]).tables {
         let columns = window_columns(&file, &name);
         assert!(columns.values().all(|cells| cells.len() == rows.len()), "{name}");
-        assert!(rows.iter().all(|row| row.iter().count() == columns.len()), "{name}");
+        headings += &format!("{name}: {}\n", Vec::from_iter(columns.into_keys()).join(", "));
     }
+    expect_test::expect![[r#"
+        brokers: Address, Attempts, Broker, Cluster, Heartbeats, Last seen (s), Longest gap (ms), Metadata offset, State, Status
+        clients: Address, Authentication, Bytes received, Bytes sent, Client, Compression ratio, Connections, Idempotent, Max open, Records/batch, Requests, Requests by API, Software, Status, Throttled (ms), Transactional, User
+        consumed: Client, Cluster, Delivered, Delivered again, Log end, Partition, Position, Skipped
+        consumers: Aborted, Bytes, Client, Client address, Cluster, Delivered again, Fetches, Isolation, Last fetch (s), Max wait (ms), Member of, Min bytes, Pause (ms), Received, Skipped, Status, Topic, Unfetched, With records
+        errors: API, Client, Error, First (s), Forwarded by, Last (s), Message, Resource, Responses, Server, Status
+        failed_connections: Address, Attempts, First seen (s), Last seen (s), State, Status
+        groups: Assignor, Cluster, Coordinator, Generation, Group, Lag, Lag known in, Members, Partitions, Protocol, Rebalances, State, Status
+        latency: Broker, Client, Main phases, Queue time (ms), RTT (ms), Requests, Role, Service time (ms)
+        latency_by_api: API, Max (ms), Requests, Role, p50 (ms), p99 (ms)
+        leaders: Cluster, Epoch, First seen (s), Last seen (s), Node
+        members: Assignment, Client, Client address, Cluster, Group, Instance id, Last (s), Rebalance timeout (ms), Session timeout (ms), State, Status, Subscription
+        offsets: Cluster, Committed, Group, Lag, Last advance (s), Last fetch (s), Log end, Owner, Partition, Position, Status
+        produced: Acked, Client, Cluster, Got error, Partition, Sent
+        producers: Acked, Acks, Age at send (ms), Batch size, Bytes, Client, Client address, Cluster, Compression, Got error, Last (s), Latency (ms), Records/request, Sent, Status, Topic
+        quorum: Address, Cluster, Epoch, Lag, Last seen (s), Log end, Node, State, Status, Votes requested
+        rebalances: Assignment, Cluster, Duration (ms), Generation, Group, Start (s), Trigger
+        replication: Follower, Furthest behind, Lag, Last fetch (s), Leader, Status
+        servers: Address, Advertised by, Errors, Last response (s), Latency (ms), Max latency (ms), RTT (ms), Requests, Role, Status
+        slowest_requests: API, Broker, Client, Frame, Latency (ms), Queue time (ms), Service time (ms)
+        topics: Bytes consumed, Bytes in, Cluster, Consumers, Errors, Leaders, Max produce to fetch (ms), Offline, Partitions, Produce to fetch (ms), Produced/s, Producers, Records consumed, Records produced, Replicas, Status, Topic
+    "#]].assert_eq(&headings);
 }
 
 #[test]
@@ -329,4 +352,18 @@ fn latencies_sort_as_numbers_in_a_window() {
     let millis: Vec<f64> = cells.iter().filter_map(|cell| cell.trim().parse().ok()).collect();
     assert!(millis.is_sorted(), "{cells:?}");
     assert!(millis[0] < 10.0 && millis[millis.len() - 1] > 100.0, "{cells:?}");
+}
+
+#[test]
+fn the_fetches_that_a_filter_leaves_out_are_no_pause() {
+    let file = tshark().readable_copy(Path::new("captures/records/shop.pcap"));
+    let longest_pause = |filter| {
+        let report = read(&["-r", &file, "-z", &option("json", filter)]);
+        let pauses = report.tables["consumers"]
+            .iter()
+            .filter_map(|row| row["pause"].to_string().parse().ok());
+        pauses.reduce(f64::max)
+    };
+    assert!(longest_pause("").is_some());
+    assert_eq!(longest_pause("kraft.value"), None);
 }

@@ -46,7 +46,7 @@ pub fn timeline(scenario: &Scenario) -> Vec<String> {
 }
 
 /// Feeds the tap `number` with the messages whose frames `filter` accepts.
-fn run_tap(scenario: &Scenario, number: usize, filter: impl Fn(u32) -> bool) -> Tap {
+pub fn run_tap(scenario: &Scenario, number: usize, filter: impl Fn(u32) -> bool) -> Tap {
     let mut taps = Taps::default();
     for message in &scenario.messages {
         let tapped = scenario.tapped(message);

@@ -99,7 +99,8 @@ impl Analysis {
         }
         let server = stream.addresses[sender.other() as usize];
         let is_first = stream.tcp.client == Some(sender) && stream.tcp.first_byte(sender) == Some(header.payload_seq());
-        (is_first && self.state.is_known_server(server)).then_some(server.port())
+        let is_named = || self.state.capture.ports.brokers.contains(&server.port());
+        (is_first && (is_named() || self.state.is_known_server(server))).then_some(server.port())
     }
 
     /// Whether a connection that no dissector has claimed is Kafka from this segment on. The sender is then its

@@ -21,6 +21,11 @@ impl Analysis {
         self.state.capture.ports.builtin.push(port);
     }
 
+    /// Records that the user has named a port of brokers.
+    pub fn on_broker_port(&mut self, port: u16) {
+        self.state.capture.ports.brokers.push(port);
+    }
+
     /// Starts a frame with Kafka in the first pass.
     #[inline]
     pub fn begin_frame(&mut self) {

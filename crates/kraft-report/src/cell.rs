@@ -68,7 +68,7 @@ pub(crate) fn abbreviate(items: &[Cell], format: fn(&Cell) -> String) -> String 
 /// The type of a column with a list of names or numbers.
 pub(crate) const PLAIN_LIST: ColumnType = ColumnType::List(|items| abbreviate(items, Cell::to_string));
 
-/// A table cell, or a named value of an entry. A cell can be compared with a number or a string.
+/// A table cell, or a named value of an entry. A cell can be compared with a number, a boolean or a string.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(untagged)]
 pub enum Cell {
@@ -76,6 +76,8 @@ pub enum Cell {
     Unknown,
     /// A non-empty string.
     Text(Box<RedactableText>),
+    /// A yes or a no.
+    Bool(bool),
     /// An integer.
     Number(i64),
     /// A rate, a ratio, or a time or duration in seconds.
@@ -154,14 +156,24 @@ impl PartialEq<i64> for Cell {
     }
 }
 
+impl PartialEq<bool> for Cell {
+    fn eq(&self, other: &bool) -> bool {
+        *self == Cell::Bool(*other)
+    }
+}
+
 impl PartialEq<&str> for Cell {
-    /// Panics if the cell is a list, or if the cell is the name of a Kafka error, and `other` is in upper case but is
+    /// Panics if the cell is a list or a boolean, or if the cell is the name of a Kafka error, and `other` is in upper case but is
     /// not the name of any Kafka error. Otherwise, a test with a misspelled error could never fail.
     #[track_caller]
     fn eq(&self, other: &&str) -> bool {
         assert!(
             !matches!(self, Cell::List(_)),
             "The list {self} is compared with {other:?}. Compare its items()"
+        );
+        assert!(
+            !matches!(self, Cell::Bool(_)),
+            "A boolean is compared with {other:?}. Compare it with true or false"
         );
         let Cell::Text(text) = self else { return false };
         let is_error = |name: &str| ERROR_CODES.iter().any(|error| error.name == name);
@@ -181,6 +193,8 @@ impl Display for Cell {
         match self {
             Cell::Unknown => Ok(()),
             Cell::Text(text) => f.write_str(text),
+            Cell::Bool(true) => f.write_str("yes"),
+            Cell::Bool(false) => f.write_str("no"),
             Cell::Number(number) => Display::fmt(number, f),
             Cell::Float(number) => Display::fmt(number, f),
             Cell::List(_) | Cell::Object(_) => f.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?),

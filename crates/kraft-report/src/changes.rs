@@ -68,6 +68,17 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
 /// `Topic orders was deleted by cleanup-job on 10.0.0.7`.
 fn describe_cluster_change(recorded: &RecordedChange) -> Sentence {
     let author = recorded.author.and_then(describe_author);
+    say!(
+        "{change}{author}",
+        change = describe_new_value(&recorded.change),
+        author
+    )
+}
+
+/// `, plus 47 other leader changes`. Returns `None` if no others are folded into a change.
+pub(crate) fn describe_folded(change: Change, state: &State) -> Option<Sentence> {
+    let Change::Cluster(id) = change else { return None };
+    let recorded = state.timeline.cluster_changes.get(id)?;
     let is_cut = recorded.author.is_some() && (recorded.similar + MAX_LISTED) as usize >= MAX_REQUESTED;
     let noun = match recorded.change.subject {
         ChangeSubject::Leader(_) => "other leader change",
@@ -77,19 +88,13 @@ fn describe_cluster_change(recorded: &RecordedChange) -> Sentence {
         ChangeSubject::Acl(_) => "other ACL change",
         _ => "similar change",
     };
-    let similar = (recorded.similar > 0).then(|| {
+    (recorded.similar > 0).then(|| {
         say!(
             ", plus {at_least}{changes}",
             at_least = if is_cut { "at least " } else { "" },
             changes = counted(recorded.similar.into(), noun)
         )
-    });
-    say!(
-        "{change}{author}{similar}",
-        change = describe_new_value(&recorded.change),
-        author,
-        similar
-    )
+    })
 }
 
 fn describe_new_value(change: &ClusterChange) -> Sentence {

@@ -125,10 +125,10 @@ pub struct EvidenceItem {
     pub time: Timestamp,
     /// The number of the frame.
     pub frame: u32,
-    /// The client of the connection.
-    pub client: RedactableText,
-    /// The server of the connection.
-    pub server: RedactableText,
+    /// The client of the connection; `None` if it is unknown.
+    pub client: Option<RedactableText>,
+    /// The server of the connection; `None` if it is unknown.
+    pub server: Option<RedactableText>,
     /// True if the client is the sender, false if the server is, and `None` if that is unknown.
     pub is_from_client: Option<bool>,
     /// Whether this is an error response or a connection failure.

@@ -255,6 +255,11 @@ impl PendingEvent {
         }
         let names = &analysis.state().names;
         let (mut text, logged) = summarize(self.source, self.occurrences.first.time, analysis)?;
+        if let (EventSource::Change { change, .. }, None) = (self.source, scope.description()) {
+            if let Some(folded) = changes::describe_folded(change, analysis.state()) {
+                folded.write(names, &mut text);
+            }
+        }
         let summary_length = text.len();
         let mut is_told = false;
         if let Some(logged) = logged {
@@ -292,16 +297,15 @@ fn importance_of_finding(logged: &LoggedFinding) -> Importance {
     }
 }
 
-/// The topic or group that a change of the cluster is about, and its author. A change that also stands for similar
-/// changes gets no topic or group, because these changes may be about any topic.
+/// The topic or group that a change of the cluster is about, and its author.
 fn labels_of_change(recorded: &RecordedChange, state: &State) -> SmallVec<[Labels; 2]> {
     let subject = recorded.change.subject;
-    let mut own = Labels::default();
-    if recorded.similar == 0 {
-        own.group = subject.group();
-        if let Some(target) = subject.target() {
-            own = own.with_topic(target.topic, state);
-        }
+    let mut own = Labels {
+        group: subject.group(),
+        ..Labels::default()
+    };
+    if let Some(target) = subject.target() {
+        own = own.with_topic(target.topic, state);
     }
     let author = recorded.author.and_then(|author| {
         Some(ClientKey {
@@ -393,7 +397,19 @@ impl EventLog {
             connection_log.add_connection_finding(item.finding, &mut latest, &analysis.engine().log);
         }
 
-        let stores = self.events.in_order().chain(self.cluster_changes.in_order());
+        // One event may stand for the changes of many topics, so a narrowed report selects among the single changes.
+        let (unfolded, evicted_folded) = match scope.description() {
+            Some(_) => (
+                unfolded_changes(selection, analysis.state()),
+                analysis.state().timeline.cluster_changes.evicted_folded(),
+            ),
+            None => (Vec::new(), 0),
+        };
+        let stores = self
+            .events
+            .in_order()
+            .chain(self.cluster_changes.in_order())
+            .chain(&unfolded);
         let mut pending: Vec<&PendingEvent> = stores.chain(connection_log.events.in_order()).collect();
         pending.order_by(|event| event.occurrences.first.frame);
         let without_words = pending
@@ -409,7 +425,7 @@ impl EventLog {
         );
         EventList {
             events,
-            evicted: evicted + without_words as u64,
+            evicted: evicted + evicted_folded + without_words as u64,
         }
     }
 
@@ -606,6 +622,24 @@ impl EventLog {
             }
         }
     }
+}
+
+/// An event for each selected change that the whole timeline only counts.
+fn unfolded_changes(selection: &Selection, state: &State) -> Vec<PendingEvent> {
+    let folded = state
+        .timeline
+        .cluster_changes
+        .folded()
+        .filter(|(_, at)| selection.contains(at.pdu));
+    let events = folded.map(|(id, at)| PendingEvent {
+        source: EventSource::Change {
+            change: Change::Cluster(id),
+            reason: None,
+        },
+        occurrences: Occurrences::once(at.frame_ref()),
+        is_second_fencing: false,
+    });
+    events.collect()
 }
 
 /// The broker id, if the change shows that a broker is unfenced or has restarted.

@@ -245,18 +245,18 @@ impl EvidenceLog {
         let is_evicted = place.pdu.is_some_and(|pdu| self.get(pdu).is_none());
         let client = match previous {
             // It may be the message of somebody else, such as a lag exporter.
-            _ if is_evicted => "a client".to_owned().into(),
-            Some(message) => message.client_name(state),
-            None => build_text(|out| write_who(origin.affected(), &state.names, out)),
+            _ if is_evicted => None,
+            Some(message) => Some(message.client_name(state)),
+            None => Some(build_text(|out| write_who(origin.affected(), &state.names, out))),
         };
         let occurrences = problem.described().occurrences;
         let is_occurrence = [origin.location.at, occurrences.first, occurrences.last].contains(&place.at);
-        let server = origin.attributes.server.unwrap_or(Endpoint::UNKNOWN);
+        let server = origin.attributes.server.filter(|_| !is_evicted);
         EvidenceItem {
             time: place.at.time,
             frame: place.at.frame,
             client,
-            server: text_of(server, state),
+            server: server.and_then(|server| server_name(server, state)),
             is_from_client: label.and_then(|label| label.is_from_client),
             is_error: origin.event.is_some() && is_occurrence,
             text: label.map_or_else(|| reason.clone(), |label| label.text.to_owned().into()),
@@ -495,8 +495,8 @@ impl MessageDigest {
         EvidenceItem {
             time: self.frame.time,
             frame: self.frame.frame,
-            client: self.client_name(state),
-            server: text_of(self.class.server, state),
+            client: Some(self.client_name(state)),
+            server: server_name(self.class.server, state),
             is_from_client: Some(self.class.is_request),
             is_error: self.class.error.is_some(),
             text: self.text(state),
@@ -549,6 +549,10 @@ impl MessageDigest {
             None => write_who(Component::Client(self.class.client, None), &state.names, out),
         })
     }
+}
+
+fn server_name(server: Endpoint, state: &State) -> Option<RedactableText> {
+    server.host.is_known().then(|| text_of(server, state))
 }
 
 /// The name of a broker or quorum node. Returns `None` if it was evicted.

@@ -1,12 +1,14 @@
-//! The most important columns of each table, and the order of its rows. The text shows only these columns. JSON, HTML
-//! and Wireshark's windows have all.
+//! The most important columns of each table, and the order of its rows. The text, the HTML page and
+//! Wireshark's windows show only these columns. JSON has all.
 
 use std::cmp::Reverse;
 
-use kraft_protocol::util::OrderBy;
+use foldhash::{HashMap, HashSet};
+use kraft_protocol::util::{OrderBy, RedactableText};
 
-use crate::cell::Cells;
-use crate::rows::json_key;
+use crate::cell::{Cell, Cells, ColumnType};
+use crate::events::EVENTS_TABLE;
+use crate::rows::{TableSection, json_key};
 
 /// The part of a section that the text shows.
 pub(crate) struct Excerpt {
@@ -26,9 +28,9 @@ const EXCERPTS: &[Excerpt] = &[
     Excerpt {
         section: "clients",
         sorted_by: Some("Bytes"),
-        main: &["Client", "Status", "Address", "Bytes in", "Bytes out"],
+        main: &["Client", "Status", "Address", "Bytes sent", "Bytes received"],
         further: &["Connections", "Max open", "Throttled", "User", "Software"],
-        verbose: &["Authentication", "Idempotent", "Compression ratio", "Records/batch", "Requests", "Requests by API"],
+        verbose: &["Authentication", "Idempotent", "Transactional", "Compression ratio", "Records/batch", "Requests", "Requests by API"],
     },
     Excerpt {
         section: "errors",
@@ -69,7 +71,7 @@ const EXCERPTS: &[Excerpt] = &[
         section: "groups",
         sorted_by: Some("Lag"),
         main: &["Group", "Cluster", "Status", "State", "Lag"],
-        further: &["Lag partitions", "Partitions", "Members", "Rebalances", "Protocol", "Assignor"],
+        further: &["Lag known in", "Partitions", "Members", "Rebalances", "Protocol", "Assignor"],
         verbose: &["Generation", "Coordinator"],
     },
     Excerpt {
@@ -95,8 +97,8 @@ const EXCERPTS: &[Excerpt] = &[
     },
     Excerpt {
         section: "topics",
-        sorted_by: Some("Bytes sent"),
-        main: &["Topic", "Cluster", "Status", "Bytes sent"],
+        sorted_by: Some("Bytes in"),
+        main: &["Topic", "Cluster", "Status", "Bytes in"],
         further: &["Records produced", "Records consumed", "Errors", "Offline", "Partitions", "Replicas"],
         verbose: &["Produced/s", "Bytes consumed", "Produce to fetch", "Max produce to fetch", "Leaders", "Producers", "Consumers"],
     },
@@ -172,6 +174,11 @@ impl Excerpt {
         found.expect("each section has an excerpt")
     }
 
+    /// The names of all its columns, from left to right.
+    pub(crate) fn columns(&self) -> impl Iterator<Item = &'static str> {
+        self.main.iter().chain(self.further).chain(self.verbose).copied()
+    }
+
     /// The rows in the order of the text. Those with an unknown number come last.
     pub(crate) fn sorted<'a>(&self, rows: &'a [Cells]) -> Vec<&'a Cells> {
         let mut rows = Vec::from_iter(rows);
@@ -180,6 +187,64 @@ impl Excerpt {
         }
         rows
     }
+}
+
+impl TableSection {
+    /// The section with the columns and the order of the verbose text.
+    #[must_use]
+    pub fn into_excerpt(mut self) -> TableSection {
+        if self.name == EVENTS_TABLE {
+            return self;
+        }
+        let excerpt = Excerpt::of(self.name);
+        let keys = self.keys();
+        let rows: Vec<Cells> = self.rows.drain(..).map(|cells| Cells::new(&keys, cells)).collect();
+        let sorted = excerpt.sorted(&rows);
+
+        self.columns = excerpt.columns().map(|name| (name, self.column_type(name))).collect();
+        self.rows = vec![Vec::new(); rows.len()];
+        for name in excerpt.columns() {
+            for (row, cell) in self.rows.iter_mut().zip(shown_cells(name, &sorted, &rows)) {
+                row.push(cell);
+            }
+        }
+        self
+    }
+
+    /// The type of a column that the excerpt of this section names.
+    pub(crate) fn column_type(&self, name: &str) -> ColumnType {
+        let found = self.columns.iter().find(|(known, _)| *known == name);
+        found.expect("an excerpt only names columns of its section").1
+    }
+}
+
+/// The cells of `rows` in a column. `all_rows` shows which client ids need their address.
+pub(crate) fn shown_cells(column: &str, rows: &[&Cells], all_rows: &[Cells]) -> impl Iterator<Item = Cell> {
+    let key = json_key(column);
+    let shared_ids = shared_client_ids(&key, all_rows);
+    rows.iter().map(move |row| match row.get(&key) {
+        Some(Cell::Text(id)) if shared_ids.contains(&*id.text) => {
+            RedactableText::from(format!("{id}@{}", row.text("client_address").unwrap_or("-"))).into()
+        }
+        cell => cell.cloned().unwrap_or(Cell::Unknown),
+    })
+}
+
+/// The client ids under `key` that occur with several addresses. They are shown as `ID@ADDRESS`, which `--client` takes.
+fn shared_client_ids<'a>(key: &str, rows: &'a [Cells]) -> HashSet<&'a str> {
+    let mut shared = HashSet::default();
+    if !["client", "owner"].contains(&key) {
+        return shared;
+    }
+    let mut first_addresses = HashMap::default();
+    for row in rows {
+        let address = row.text("client_address");
+        let id = row.text(key);
+        if *first_addresses.entry(id).or_insert(address) != address {
+            shared.extend(id);
+        }
+    }
+    shared
 }
 
 #[cfg(test)]

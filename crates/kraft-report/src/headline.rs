@@ -110,9 +110,11 @@ const fn advice_on_keys(frontend: Frontend) -> &'static str {
 const fn advice_on_ports(frontend: Frontend) -> &'static str {
     match frontend {
         Frontend::CommandLine => {
-            "With TLS or an unusual port, name the port: kraftshark --port, or Decode As in Wireshark."
+            "With TLS or an unusual port, name the port: kraftshark --port, or the preference kraft.broker_ports."
         }
-        Frontend::Gui => "With TLS or an unusual port, name the port in Analyze > Decode As.",
+        Frontend::Gui => {
+            "With TLS or an unusual port, name the port in Edit > Preferences > Protocols > KRaft > Further broker ports."
+        }
     }
 }
 

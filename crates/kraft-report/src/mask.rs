@@ -85,8 +85,9 @@ impl NameMasker {
         }
 
         for item in entries.into_iter().flat_map(|entry| &mut entry.proof) {
-            self.mask_text(&mut item.client);
-            self.mask_text(&mut item.server);
+            for party in item.client.iter_mut().chain(&mut item.server) {
+                self.mask_text(party);
+            }
             self.mask_text(&mut item.reason);
             self.mask_text(&mut item.text);
         }
@@ -155,7 +156,7 @@ impl NameMasker {
                 }
             }
             Cell::Object(cells) => self.mask_cells(cells),
-            Cell::Unknown | Cell::Number(_) | Cell::Float(_) => {}
+            Cell::Unknown | Cell::Bool(_) | Cell::Number(_) | Cell::Float(_) => {}
         }
     }
 

@@ -9,7 +9,6 @@ use super::Report;
 use super::cell::{Cell, Cells};
 use super::excerpt::Excerpt;
 use super::row_entries::status_of_word;
-use super::rows::{STATUS_COLUMN, json_key};
 use super::tables::members::{DISCONNECTED, SESSION_EXPIRED};
 use super::tables::{Layout, layouts};
 
@@ -139,7 +138,8 @@ impl Report {
             let client = CLIENT.map(|column| row.text(column));
             // A member that its group has dropped has no row.
             let is_present = members.get(&client).copied().unwrap_or(row.text("member_of").is_none());
-            if is_present && (has_records || !has_failures) {
+            let is_unanswered = row.number("last_fetch").is_some() && row.number("fetches") <= Some(0);
+            if is_present && (has_records || !(has_failures || is_unanswered)) {
                 clients.insert(client);
             }
         }
@@ -164,7 +164,7 @@ impl Report {
 
 /// The status of a row. One without an entry in the report counts as [`Status::Ok`].
 pub(crate) fn status_of(row: &Cells) -> Status {
-    match row.get(&json_key(STATUS_COLUMN)) {
+    match row.get("status") {
         Some(Cell::Text(word)) => status_of_word(word).unwrap_or(Status::Ok),
         _ => Status::Ok,
     }

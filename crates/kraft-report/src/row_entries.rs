@@ -8,7 +8,7 @@ use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{NodeId, State};
 use smallvec::SmallVec;
 
-/// The words of the *Status* column, which are those for the sections of the report, from worst to best.
+/// The words of the key `status`, which are those for the sections of the report, from worst to best.
 const STATUS_WORDS: [(Status, &str); 4] = [
     (Status::Problem, "problem"),
     (Status::Warning, "warning"),
@@ -16,13 +16,25 @@ const STATUS_WORDS: [(Status, &str); 4] = [
     (Status::Resolved, "resolved"),
 ];
 
-/// The word for a status in the *Status* column. A row without an entry has none, because it may not have been seen working.
+/// The word for a status in the key `status`. A row without an entry has none, because it may not have been seen working.
 pub(crate) fn status_word(status: Status) -> Option<&'static str> {
     let (_, word) = STATUS_WORDS.iter().find(|(known, _)| *known == status)?;
     Some(word)
 }
 
-/// The status that a word of the *Status* column stands for.
+/// The name of an entry, as in its heading in the report: `Problem 2`.
+pub(crate) fn entry_name(status: Status, number: u32) -> Option<String> {
+    let noun = match status {
+        Status::Problem => "Problem",
+        Status::Warning => "Warning",
+        Status::Note => "Note",
+        Status::Resolved => "Resolved problem",
+        Status::Ok => return None,
+    };
+    Some(format!("{noun} {number}"))
+}
+
+/// The status that a word of the key `status` stands for.
 pub(crate) fn status_of_word(word: &str) -> Option<Status> {
     let (status, _) = STATUS_WORDS.iter().find(|(_, known)| *known == word)?;
     Some(*status)
@@ -59,6 +71,8 @@ pub(crate) enum RowOwner {
 pub(crate) struct RowEntry<'a> {
     /// The section that has the entry. A related entry is in the section of the one that it follows from.
     pub(crate) status: Status,
+    /// The number of the entry in that section.
+    pub(crate) number: Option<u32>,
     /// The problem that gives the entry its words.
     pub(crate) problem: &'a JudgedEpisode,
 }
@@ -77,7 +91,11 @@ impl<'a> RowEntries<'a> {
             let status = group.main().status;
             for problem in group.all_members() {
                 for owner in owners(problem, state) {
-                    entries.by_owner.entry(owner).or_insert(RowEntry { status, problem });
+                    entries.by_owner.entry(owner).or_insert(RowEntry {
+                        status,
+                        number: group.number,
+                        problem,
+                    });
                 }
             }
         }

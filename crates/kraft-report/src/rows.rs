@@ -16,7 +16,7 @@ use kraft_state::facts::ClientKey;
 
 use super::cell::{Cell, Cells, ColumnType, Keys};
 use super::entry::{build_text, text_of};
-use super::row_entries::{RowEntries, RowEntry, RowOwner, status_word};
+use super::row_entries::{RowEntries, RowEntry, RowOwner, entry_name, status_word};
 use super::scope::{Labels, Scope};
 use super::selection::Selection;
 
@@ -30,10 +30,6 @@ const MAX_OMITTED_ROWS: usize = 800_000;
 
 /// The name of the column that [`status`] defines.
 pub(crate) const STATUS_COLUMN: &str = "Status";
-/// The name of the column with whole sentences. It is printed last, because they are long.
-pub(crate) const PROBLEM_COLUMN: &str = "Problem";
-/// The name of the column with display filters.
-pub(crate) const FILTER_COLUMN: &str = "Filter";
 
 /// A column of rows of type `R`.
 #[derive(Debug)]
@@ -50,6 +46,7 @@ enum CellSource<R> {
     Named(fn(&R, &State) -> Option<Argument>),
     Integer(fn(&R, &State) -> Option<i64>),
     Observed(fn(&R) -> Option<i64>),
+    Flag(fn(&R) -> Option<bool>),
     Duration(fn(&R) -> Option<TimeDelta>),
     Time(fn(&R) -> Option<Timestamp>),
     Data(ColumnType, fn(&R, &TableContext) -> Cell),
@@ -95,6 +92,14 @@ pub(crate) const fn integer<R>(name: &'static str, value_of: fn(&R, &State) -> O
     }
 }
 
+/// A column with yes or no.
+pub(crate) const fn flag<R>(name: &'static str, value_of: fn(&R) -> Option<bool>) -> Column<R> {
+    Column {
+        name,
+        source: CellSource::Flag(value_of),
+    }
+}
+
 /// A column with durations.
 pub(crate) const fn duration<R>(name: &'static str, value_of: fn(&R) -> Option<TimeDelta>) -> Column<R> {
     Column {
@@ -124,16 +129,26 @@ pub(crate) const fn data<R>(
 }
 
 /// The column that says in which section of the report the [owner](Row::owner) of a row has its first entry.
-pub(crate) const fn status<R: Row>() -> Column<R> {
-    data(STATUS_COLUMN, ColumnType::Text, |row, context| {
+pub(crate) const fn report_section<R: Row>() -> Column<R> {
+    data("Section", ColumnType::Text, |row, context| {
         let word = context.entry_of(row).and_then(|entry| status_word(entry.status));
         RedactableText::from(word.unwrap_or_default().to_owned()).into()
     })
 }
 
+/// The column that names the first entry about the owner of a row: `Problem 2`.
+pub(crate) const fn status<R: Row>() -> Column<R> {
+    data(STATUS_COLUMN, ColumnType::Text, |row, context| {
+        let name = context
+            .entry_of(row)
+            .and_then(|entry| entry_name(entry.status, entry.number?));
+        RedactableText::from(name.unwrap_or_default()).into()
+    })
+}
+
 /// The column with the text of the first entry about the owner of a row.
 pub(crate) const fn problem<R: Row>() -> Column<R> {
-    data(PROBLEM_COLUMN, ColumnType::Text, |row, context| {
+    data("Problem", ColumnType::Text, |row, context| {
         let mut text = RedactableText::default();
         if let Some(entry) = context.entry_of(row) {
             let explanation = &entry.problem.headline;
@@ -166,7 +181,7 @@ pub(crate) const fn client_address<R: Row>() -> Column<R> {
 impl<R> Column<R> {
     const fn kind(&self) -> ColumnType {
         match self.source {
-            CellSource::Text(_) | CellSource::Word(_) | CellSource::Named(_) => ColumnType::Text,
+            CellSource::Text(_) | CellSource::Word(_) | CellSource::Named(_) | CellSource::Flag(_) => ColumnType::Text,
             CellSource::Integer(_) | CellSource::Observed(_) => ColumnType::Integer,
             CellSource::Duration(_) => ColumnType::Duration,
             CellSource::Time(_) => ColumnType::Time,
@@ -183,6 +198,7 @@ impl<R> Column<R> {
                 0 if context.has_gaps => Cell::Unknown,
                 count => Cell::Number(count),
             },
+            CellSource::Flag(value_of) => Cell::Bool(value_of(row)?),
             CellSource::Integer(value_of) => Cell::Number(value_of(row, context.state)?),
             CellSource::Duration(value_of) => Cell::Float(value_of(row)?.as_secs_f64()),
             CellSource::Time(value_of) => context.time_cell(value_of(row)?),
@@ -525,8 +541,11 @@ pub(crate) fn json_key(column: &str) -> String {
     // These keys are older than their headings, and scripts rely on them.
     let column = match column {
         "Acked" => "Acknowledged",
-        "Bytes sent" => "Bytes produced",
-        "Bytes sent/s" => "Bytes produced/s",
+        "Section" => "Status",
+        STATUS_COLUMN => "Entry",
+        "Bytes in" => "Bytes produced",
+        "Bytes in/s" => "Bytes produced/s",
+        "Lag known in" => "Lag partitions",
         "Got error" => "Failed",
         "Age at send" => "Record age",
         "Produce to fetch" => "End-to-end latency",

@@ -503,6 +503,9 @@ fn topic_uses(state: &State) -> Vec<Labels> {
     for (client, target) in produced.chain(attempted).chain(consumed) {
         uses.push(Labels::client(client).with_topic(target.topic, state));
     }
+    for ((client, topic), ()) in state.partitions.unanswered_fetches.iter() {
+        uses.push(Labels::client(client).with_topic(topic, state));
+    }
     for ((reader, target), _) in state.partitions.reader_accounts.iter() {
         uses.push(Labels::reader(reader).with_topic(target.topic, state));
     }

@@ -179,6 +179,7 @@ impl State {
         let partitions = &mut self.partitions;
         partitions.inferred_topics.retain_clients(stays);
         partitions.consumed.retain(|(client, _), _| stays(client));
+        partitions.unanswered_fetches.retain(|(client, _), ()| stays(client));
         self.evicted.producer_accounts += partitions.producer_accounts.retain(|(client, _), _| stays(client));
         self.evicted.reader_accounts += partitions.reader_accounts.retain(|(reader, _), _| match reader {
             ReaderId::Consumer(client) => stays(client),

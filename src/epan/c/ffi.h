@@ -34,6 +34,7 @@ typedef struct {
     gboolean needs_label;                  /* the text of that item is needed */
     gboolean needs_experts;                /* expert items are needed, even without a tree */
     gboolean needs_all_faults;             /* a filter or column needs exactly the faults of the full tree */
+    gboolean needs_transcript;             /* a stream is being followed */
     gint severity;                         /* without needs_experts, only more severe expert items are needed */
     column_info *columns;                  /* NULL if the Info column is not needed */
 
@@ -213,7 +214,9 @@ gboolean kraft_is_plaintext_kafka(guint32 connection);
 kraft_split kraft_split_segment(kraft_pdu *next, const kraft_segment *segment);
 void kraft_decode(kraft_pdu *pdu);
 void kraft_paint(kraft_pdu *pdu);
+const char *kraft_transcript(const kraft_pdu *pdu);
 void kraft_register_items(void);
+void kraft_expand_content(void);
 void kraft_register_reports(void);
 void kraft_warn_of_unfilled_fields(int protocol);
 void kraft_warn_of_builtin_details(void);
@@ -222,6 +225,7 @@ void kraft_file_opened(const range_t *controller_ports, const range_t *tls_ports
 void kraft_set_schema_folder(const char *folder);
 gboolean kraft_is_avro_referenced(void);
 void kraft_add_builtin_port(guint16 port);
+void kraft_add_broker_port(guint16 port);
 void kraft_file_closed(gboolean keeps_marks);
 void kraft_options_free(void);
 gboolean kraft_count_message(const kraft_pdu *pdu, kraft_counted_message *message);
@@ -258,6 +262,7 @@ gboolean kraft_exports_objects(void);
 void kraft_reference_field(int hf);
 void kraft_set_generated(proto_item *item);
 void kraft_set_hidden(proto_item *item);
+void kraft_set_expanded(int subtree);
 void kraft_depend_on(packet_info *pinfo, guint32 frame);
 void kraft_prepend_info(column_info *columns, const char *text);
 dissector_handle_t kraft_find_subdissector(const kraft_pdu *pdu, const char *topic, gboolean is_key);

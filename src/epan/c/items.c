@@ -14,6 +14,12 @@ kraft_set_hidden(proto_item *item)
 }
 
 void
+kraft_set_expanded(int subtree)
+{
+    tree_expanded_set(subtree, TRUE);
+}
+
+void
 kraft_depend_on(packet_info *pinfo, guint32 frame)
 {
 #if KRAFT_WIRESHARK >= 402

@@ -18,6 +18,12 @@ on_diagnosis(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _
 }
 
 static void
+on_report_in_browser(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U_)
+{
+    kraft_open_report_in_browser();
+}
+
+static void
 on_statistics(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer argument)
 {
     if (process_stat_cmd_arg(argument))
@@ -35,6 +41,7 @@ kraft_register_menu(const kraft_table *tables, guint32 count)
     menu = kraft_gui.register_menu(proto_kraft, "&Kafka", TRUE);
     parent = menu;
     kraft_gui.add_entry(menu, "&Diagnosis", "Diagnose the Kafka traffic in this capture", on_diagnosis, NULL);
+    kraft_gui.add_entry(menu, "Report in &browser", "Open the report with its diagrams and charts", on_report_in_browser, NULL);
     kraft_gui.add_separator(menu);
     for (guint32 i = 0; i < count; i++) {
         const char *title = tables[i].title;

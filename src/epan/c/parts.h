@@ -182,6 +182,7 @@ void kraft_register_queue(void);
 
 /* window.c: the Diagnosis window */
 void kraft_open_window(void);
+void kraft_open_report_in_browser(void);
 void kraft_register_window(void);
 
 /* menu.c: the menu Kafka */
@@ -199,10 +200,11 @@ int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, c
 gboolean kraft_queue_segment(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller);
 void kraft_reset_first_pass(void);
 void kraft_register_statistics_tap(void);
+void kraft_register_follower(void);
 
 /* ports.c: finds Kafka connections */
 void kraft_register_dissectors(void);
-void kraft_find_builtin_ports(void);
+void kraft_find_chosen_ports(void);
 void kraft_reclaim_conversation(packet_info *pinfo, guint16 source_port, guint16 destination_port, kraft_tcp_hint hint);
 
 #endif

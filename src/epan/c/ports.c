@@ -489,19 +489,25 @@ dissect_broker_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *d
 }
 
 static void
-report_builtin_port(const gchar *table _U_, ftenum_t selector _U_, gpointer key, gpointer value, gpointer data _U_)
+report_chosen_port(const gchar *table _U_, ftenum_t selector _U_, gpointer key, gpointer value, gpointer data _U_)
 {
-    if (kafka_handle && dtbl_entry_get_handle((dtbl_entry_t *)value) == kafka_handle) {
-        kraft_add_builtin_port((guint16)GPOINTER_TO_UINT(key));
+    dissector_handle_t handle = dtbl_entry_get_handle((dtbl_entry_t *)value);
+    const guint16 port = (guint16)GPOINTER_TO_UINT(key);
+
+    if (kafka_handle && handle == kafka_handle) {
+        kraft_add_builtin_port(port);
         kraft_enable_postdissector();
     }
+    /* The option -d leaves the preference alone. The dialog Decode As does not, so its ports count as controllers'. */
+    if (handle == kraft_handle && !kraft_is_controller_port(port))
+        kraft_add_broker_port(port);
 }
 
-/* Reports the ports that the user has given to the built-in dissector. Called once per file. */
+/* Reports the ports that the user has given to KRaft or to the built-in dissector. Called once per file. */
 void
-kraft_find_builtin_ports(void)
+kraft_find_chosen_ports(void)
 {
-    dissector_table_foreach("tcp.port", report_builtin_port, NULL);
+    dissector_table_foreach("tcp.port", report_chosen_port, NULL);
 }
 
 /* The gate is a part of TCP's protocol, so that it works if either KRaft or Kafka is disabled. */

@@ -12,12 +12,17 @@ kraft_preferences kraft_prefs = {
 };
 
 static const char *topic_names_file = "";
+static range_t *broker_ports;
 
 void
 kraft_register_preferences(void)
 {
     module_t *module = prefs_register_protocol(proto_kraft, NULL);
 
+    broker_ports = range_empty(wmem_epan_scope());
+    prefs_register_range_preference(module, "broker_ports", "Further broker ports",
+        "The ports of your brokers other than 9092, as with kraftshark --port. Failed connections to them count as Kafka's.",
+        &broker_ports, G_MAXUINT16);
     prefs_register_bool_preference(module, "desegment", "Reassemble KRaft messages spanning multiple TCP segments",
         "Whether the KRaft dissector should reassemble messages spanning multiple TCP segments. To use this option, you must "
         "also enable \"Allow subdissectors to reassemble TCP streams\" in the TCP protocol settings.",
@@ -58,6 +63,12 @@ does_tcp_desegment(void)
     return !preference || prefs_get_bool_value(preference, pref_current);
 }
 
+static void
+add_broker_port(guint32 port, gpointer data _U_)
+{
+    kraft_add_broker_port((guint16)port);
+}
+
 /*
  * Starts the analysis of a file with the current preferences. Wireshark reloads the file when they change. A reload
  * also finds schemas that were added to the folder.
@@ -68,6 +79,7 @@ kraft_start_analysis(void)
     controller_ports = range_copy(wmem_file_scope(), prefs_get_range_value("kraft", "tcp.port"));
     kraft_file_opened(controller_ports, prefs_get_range_value("kraft", "tls.port"), kraft_prefs.session_timeout_ms,
         kraft_prefs.verifies_all_records, kraft_prefs.desegment && does_tcp_desegment(), topic_names_file ? topic_names_file : "");
+    range_foreach(broker_ports, add_broker_port, NULL);
     kraft_prefs.has_schema_folder = kraft_prefs.schema_folder && kraft_prefs.schema_folder[0] != '\0';
     kraft_set_schema_folder(kraft_prefs.has_schema_folder ? kraft_prefs.schema_folder : NULL);
 }

@@ -14,6 +14,7 @@ kraft_register_protocol(void)
     kraft_register_topics();
     kraft_register_preferences();
     kraft_register_statistics_tap();
+    kraft_register_follower();
     register_srt_table(proto_kraft, NULL, 1, kraft_srt_packet, kraft_srt_init, NULL);
     kraft_register_conversation_filters();
     kraft_register_objects();
@@ -27,13 +28,20 @@ kraft_register_protocol(void)
 static void
 on_file_open(void)
 {
+    static gboolean has_expanded;
+
+    /* Only the first time, so that what the user collapses stays collapsed. */
+    if (!has_expanded && !kraft_is_tshark())
+        kraft_expand_content();
+    has_expanded = TRUE;
+
     kraft_start_analysis();
     kraft_set_depth(kraft_analyzes(), kraft_may_ask_for_report());
     /* A report needs the time of every frame, and its evidence may be a frame of any protocol. */
     if (kraft_may_ask_for_report() && kraft_is_enabled())
         kraft_enable_postdissector();
     kraft_claim_tls_ports();
-    kraft_find_builtin_ports();
+    kraft_find_chosen_ports();
     kraft_check_subdissectors();
     kraft_clear_connection_cache();
     kraft_clear_fragments();

@@ -9,10 +9,12 @@
 
 #include <string.h>
 
+#include <epan/addr_resolv.h>
 #include <epan/column-info.h>
 #include <epan/epan_dissect.h>
 #include <epan/exceptions.h>
 #include <epan/expert.h>
+#include <epan/follow.h>
 #include <epan/proto_data.h>
 #include <epan/show_exception.h>
 #include <epan/tap.h>
@@ -21,6 +23,7 @@
 #define SIZE_PREFIX 4
 
 static int kraft_tap;
+static int follow_tap;
 
 /* Wireshark's built-in Kafka dissector; 0 until it is looked up. */
 static int proto_kafka;
@@ -213,6 +216,8 @@ determine_needs(kraft_pdu *pdu)
         || (pdu->needs_fields && ref_type_of(proto_kraft) > HF_REF_TYPE_INDIRECT);
     pdu->needs_protocol_item = pdu->needs_label || pdu->has_subdissectors || (tree && is_tree_read(tree));
     pdu->needs_all_faults = needs_expert_fields || has_expert_column;
+    /* A follower has a filter, and therefore a tree. */
+    pdu->needs_transcript = tree && have_tap_listener(follow_tap);
     /*
      * Wireshark's main window shows the highest severity in the file. A column shows the highest severity of each
      * packet.
@@ -300,6 +305,17 @@ feed_statistics(const kraft_pdu *pdu)
         queue_for_tap(kraft_tap, pdu, message);
 }
 
+/* Passes the lines of the PDU to Follow Stream, which takes them for the bytes of the stream. */
+static void
+feed_follower(const kraft_pdu *pdu)
+{
+    const char *lines = kraft_transcript(pdu);
+    const guint length = (guint)strlen(lines);
+    const guint8 *copy = wmem_memdup(pdu->pinfo->pool, lines, length);
+
+    queue_for_tap(follow_tap, pdu, tvb_new_child_real_data(pdu->tvb, copy, length, (gint)length));
+}
+
 /* Decodes and paints a PDU. An exception is returned instead of thrown. */
 static kraft_exception
 decode_and_paint(kraft_pdu *pdu)
@@ -309,6 +325,8 @@ decode_and_paint(kraft_pdu *pdu)
     feed_statistics(pdu);
     feed_tables(pdu);
     kraft_feed_objects(pdu);
+    if (pdu->needs_transcript)
+        feed_follower(pdu);
     kraft_paint(pdu);
     return kraft_take_exception();
 }
@@ -566,4 +584,19 @@ void
 kraft_register_statistics_tap(void)
 {
     kraft_tap = register_tap("kraft");
+}
+
+/* Registers Follow Stream. The streams are those of TCP. Wireshark's menu has an entry for it from 4.2 on. */
+void
+kraft_register_follower(void)
+{
+    register_follow_t *tcp = get_follow_by_name("TCP");
+
+    follow_tap = register_tap("kraft_follow");
+    register_follow_stream(proto_kraft, "kraft_follow", get_follow_conv_func(tcp), get_follow_index_func(tcp),
+        get_follow_address_func(tcp), tcp_port_to_display, follow_tvb_tap_listener
+#if KRAFT_WIRESHARK >= 402
+        , get_tcp_stream_count, NULL
+#endif
+    );
 }

@@ -7,6 +7,8 @@
  */
 #include "parts.h"
 
+#include <glib/gstdio.h>
+
 #include <epan/funnel.h>
 #include <wsutil/report_message.h>
 
@@ -296,13 +298,25 @@ on_copy(funnel_text_window_t *clicked _U_, void *data _U_)
     return TRUE;
 }
 
+/* Saves the report as HTML in a new file. Returns NULL, or an error message, which the caller frees. */
+static char *
+save_page(const char *path)
+{
+    const capture_file *file = kraft_gui_file();
+    const char *capture = file && !file->is_tempfile ? file->filename : NULL;
+
+    return g_strdup(kraft_window_save(path, capture ? capture : "", window.is_masked));
+}
+
 /* The dialog may outlast the window. */
 static void
 on_save_confirmed(gchar **fields, void *data _U_)
 {
-    const capture_file *file = kraft_gui_file();
-    const char *capture = file && !file->is_tempfile ? file->filename : NULL;
-    char *status = g_strdup(kraft_window_save(fields[0], capture ? capture : "", window.is_masked));
+    const char *names = window.is_masked ? ", with masked names" : ". It has the real names: to replace them, click Mask first";
+    char *status = save_page(fields[0]);
+
+    if (!status)
+        status = g_strdup_printf("Saved %s%s.", fields[0], names);
 
     if (window.text)
         show_report(status);
@@ -412,6 +426,61 @@ kraft_open_window(void)
         read_frames(ops);
 }
 
+/* --- The report in a browser --- */
+
+/* The last page that was opened, and its folder, which only the user can enter. Both are NULL if there is none. */
+static char *page_folder;
+static char *page_path;
+
+static void
+remove_page(void)
+{
+    if (!page_folder)
+        return;
+    g_remove(page_path);
+    g_rmdir(page_folder);
+    g_clear_pointer(&page_path, g_free);
+    g_clear_pointer(&page_folder, g_free);
+}
+
+/* Saves the page, and asks for a browser. Returns a status message, which the caller frees. */
+static char *
+open_page(void)
+{
+    char *error, *url;
+
+    remove_page();
+    page_folder = g_dir_make_tmp("kraft-XXXXXX", NULL);
+    if (!page_folder)
+        return g_strdup_printf("No folder can be created in %s. Click Save HTML instead.", g_get_tmp_dir());
+    page_path = g_build_filename(page_folder, "kafka.html", NULL);
+    error = save_page(page_path);
+    if (error)
+        return error;
+    g_chmod(page_path, 0600);
+
+    /* The result only says whether a helper such as xdg-open has started, so the path is always shown. */
+    url = g_filename_to_uri(page_path, NULL, NULL);
+    if (url)
+        funnel_get_funnel_ops()->browser_open_url(url);
+    g_free(url);
+    return g_strdup_printf("If no browser opens, open %s yourself. That file is temporary: to keep the page, click Save HTML.", page_path);
+}
+
+/* The page is the report of the window, which also shows where it is, or why there is none. */
+void
+kraft_open_report_in_browser(void)
+{
+    char *status;
+
+    kraft_open_window();
+    if (!window.text || !has_capture)
+        return;
+    status = window.reported_frame > 0 ? open_page() : g_strdup("There is no report yet. Choose Kafka > Report in browser again when it appears.");
+    show_report(status);
+    g_free(status);
+}
+
 void
 kraft_register_window(void)
 {
@@ -420,4 +489,5 @@ kraft_register_window(void)
     register_init_routine(on_file_open);
     register_cleanup_routine(on_file_close);
     register_postseq_cleanup_routine(on_first_pass_done);
+    register_shutdown_routine(remove_page);
 }

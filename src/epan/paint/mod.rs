@@ -8,6 +8,7 @@
 
 mod aliases;
 mod avro;
+mod content;
 mod experts;
 mod generated;
 mod marks;
@@ -17,5 +18,6 @@ mod pdu;
 mod tree;
 mod values;
 
+pub(super) use self::content::write_transcript;
 pub(super) use self::marks::{paint_connection, paint_marks};
 pub(super) use self::pdu::{paint, paint_failure};

@@ -8,6 +8,7 @@ use kraft_protocol::schema::messages::{FRAME, TAGS};
 use kraft_protocol::schema::{FieldStyle, FieldType, FilterId, FilterValue};
 use kraft_protocol::summary;
 
+use super::content::starts_expanded;
 use super::painter::{Painter, TreeLevel};
 use super::payloads::{PayloadRole, needs_schema_ids};
 use super::values;
@@ -122,7 +123,11 @@ impl<'p> Painter<'p> {
             level.topic = summary::generic::topic_inside(node, level.topic);
         }
         if let Some(item) = self.add_item(node, &level) {
-            level.parent = item.subtree(FilterId::of(node.id));
+            level.parent = if self.packet.is_visible() && starts_expanded(node, self.item_count) {
+                item.expanded_subtree(FilterId::of(node.id))
+            } else {
+                item.subtree(FilterId::of(node.id))
+            };
             self.finish_item(node, item);
             if self.needs_all_nodes && self.item_count >= COLLAPSE_THRESHOLD && may_collapse(node) {
                 self.has_omitted_items = true;

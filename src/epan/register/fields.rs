@@ -52,12 +52,12 @@ pub(super) unsafe fn register_fields() -> &'static [sys::hf_register_info] {
     fields
 }
 
-/// Registers a subtree for each of [`FILTERS`], and then one for the protocol. Returns their ids.
+/// Registers two subtrees for each of [`FILTERS`], and one for the protocol. Returns their ids.
 ///
 /// # Safety
 /// Call this only during epan's registration.
 pub(super) unsafe fn register_subtrees() -> &'static [c_int] {
-    let subtrees = vec![-1; FILTERS.len() + 1].leak();
+    let subtrees = vec![-1; 2 * FILTERS.len() + 1].leak();
     let pointers: Vec<*mut c_int> = subtrees.iter_mut().map(ptr::from_mut).collect();
     // SAFETY: as the caller promises. The ids are leaked. The list of pointers to them is not, and epan does not keep
     // it.

@@ -10,7 +10,7 @@ use kraft_report::MARK_EXPERT_INFOS;
 use self::experts::{register_experts, register_mark_rows};
 use self::fields::{build_registry, register_fields, register_subtrees};
 use super::panics::catch_panic;
-use super::registry::set_registry;
+use super::registry::{Registry, registry, set_registry};
 use super::sys;
 
 /// The version of the plugin in Wireshark's list of plugins.
@@ -56,5 +56,16 @@ extern "C" fn kraft_register_items() {
         let mark_rows = MARK_EXPERT_INFOS.each_ref().map(|info| register_mark_rows(info));
         let experts = register_experts();
         set_registry(build_registry(fields, subtrees, experts, mark_rows));
+    });
+}
+
+/// Expands the subtrees that lead to the content of a message. Call this once, after registration.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_expand_content() {
+    catch_panic(|| {
+        for subtree in registry().into_iter().flat_map(Registry::expanded_subtrees) {
+            // SAFETY: the subtree is registered, and epan has allocated its flag at the end of registration.
+            unsafe { sys::kraft_set_expanded(*subtree) };
+        }
     });
 }

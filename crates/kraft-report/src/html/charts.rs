@@ -1,12 +1,13 @@
 //! SVG charts of throughput, errors, request latency and consumer lag over time.
 
+use foldhash::HashMap;
 use maud::{Markup, PreEscaped, html};
 use plotters::prelude::*;
 
 use super::axis::TimeAxis;
 use super::limits::PageLimits;
 use super::section::PageSection;
-use crate::timeline::{Interval, Timeline};
+use crate::timeline::{GroupLag, Interval, Timeline};
 
 type DrawResult<T> = Result<T, DrawingAreaErrorKind<std::io::Error>>;
 
@@ -83,7 +84,7 @@ pub(super) fn section(timeline: &Timeline, axis: &TimeAxis, limits: PageLimits) 
         throughput_chart(timeline),
         error_chart(timeline),
         latency_chart(timeline),
-        lag_chart(timeline, limits),
+        lag_chart(&timeline.lags, limits),
     ];
     charts.retain(|chart| chart.values().next().is_some());
     if charts.is_empty() {
@@ -91,6 +92,27 @@ pub(super) fn section(timeline: &Timeline, axis: &TimeAxis, limits: PageLimits) 
     }
     let body = html! { @for chart in &charts { (figure(chart, timeline, axis)?) } };
     Ok(Some(PageSection { title: "Charts", body }))
+}
+
+/// The chart for each entry whose group has a lag, by the name of the entry.
+///
+/// # Errors
+/// Fails if the chart library fails.
+pub(super) fn lag_curves<'a>(
+    timeline: &'a Timeline,
+    axis: &TimeAxis,
+    limits: PageLimits,
+) -> DrawResult<HashMap<&'a str, Markup>> {
+    let mut curves = HashMap::default();
+    for group in &timeline.lags {
+        let chart = lag_chart(std::slice::from_ref(group), limits);
+        if chart.values().any(|lag| lag > 0.0) {
+            for name in &group.entries {
+                curves.insert(name.as_str(), figure(&chart, timeline, axis)?);
+            }
+        }
+    }
+    Ok(curves)
 }
 
 fn figure(chart: &Chart, timeline: &Timeline, axis: &TimeAxis) -> DrawResult<Markup> {
@@ -151,16 +173,19 @@ fn latency_chart(timeline: &Timeline) -> Chart {
     }
 }
 
-fn lag_chart(timeline: &Timeline, limits: PageLimits) -> Chart {
+fn lag_chart(groups: &[GroupLag], limits: PageLimits) -> Chart {
     let mut lines = Vec::new();
-    for (group, color) in timeline.lags.iter().zip(COLORS) {
+    for (group, color) in groups.iter().zip(COLORS) {
         lines.push(ChartLine {
             name: limits.truncate(&group.group),
             color,
             values: group.lag.iter().map(|lag| lag.map(|records| records as f64)).collect(),
         });
     }
-    Chart::of_counts("Consumer lag (records)".to_owned(), lines)
+    Chart::of_counts(
+        "Consumer lag (records, all partitions with a known lag)".to_owned(),
+        lines,
+    )
 }
 
 /// Returns `Records/s`, or `Records per 4 s`.

@@ -1,5 +1,6 @@
 //! The lists of problems and notes. Each entry shows its evidence as a sequence diagram.
 
+use foldhash::HashMap;
 use kraft_diagnosis::Certainty;
 use maud::{Markup, html};
 
@@ -15,18 +16,49 @@ const EXPANDED_ENTRIES: usize = 5;
 /// The number of entries whose sequence diagram is expanded at first.
 const EXPANDED_DIAGRAMS: usize = 3;
 
-/// The section for a list of entries; `None` if the list is empty.
-pub(super) fn section(list: EntryList, time_format: TimeFormat, limits: PageLimits) -> Option<PageSection> {
+/// The number of entries of each list that the summary names.
+const SUMMARIZED_ENTRIES: usize = 5;
+
+/// The section with a line for each of the first entries of all lists; `None` if there are none.
+pub(super) fn summary(lists: [EntryList; 4], limits: PageLimits) -> Option<PageSection> {
+    if lists.iter().all(|list| list.entries.is_empty()) {
+        return None;
+    }
+    let shown = SUMMARIZED_ENTRIES.min(limits.entries);
+    let body = html! {
+        dl.labeled {
+            @for list in lists {
+                @for (index, entry) in list.entries.iter().enumerate().take(shown) {
+                    dt.marked.(list.class) { a href={ "#" (anchor(list, index)) } { (list.name_of(index)) } ", " (entry.state) }
+                    dd { (limits.truncate(&entry.title())) }
+                }
+                @if list.entries.len() > shown {
+                    dt.marked.(list.class) {}
+                    dd.faint { "and " (list.entries.len() - shown) " more" }
+                }
+            }
+        }
+    };
+    Some(PageSection { title: "Summary", body })
+}
+
+/// The section for a list of entries; `None` if the list is empty. `curves` has charts by the name of their entry.
+pub(super) fn section(
+    list: EntryList,
+    curves: &HashMap<&str, Markup>,
+    time_format: TimeFormat,
+    limits: PageLimits,
+) -> Option<PageSection> {
     if list.entries.is_empty() {
         return None;
     }
     let shown = list.entries.len().min(limits.entries);
     let body = html! {
-        @for index in 0..shown.min(EXPANDED_ENTRIES) { (entry(list, index, time_format, limits)) }
+        @for index in 0..shown.min(EXPANDED_ENTRIES) { (entry(list, index, curves, time_format, limits)) }
         @if shown > EXPANDED_ENTRIES {
             details {
                 summary.cause { (shown - EXPANDED_ENTRIES) " more" }
-                @for index in EXPANDED_ENTRIES..shown { (entry(list, index, time_format, limits)) }
+                @for index in EXPANDED_ENTRIES..shown { (entry(list, index, curves, time_format, limits)) }
             }
         }
         (omitted_note((list.entries.len() - shown) as u64, list.singular))
@@ -42,7 +74,13 @@ pub(super) fn anchor(list: EntryList, index: usize) -> String {
     list.name_of(index).to_lowercase().replace(' ', "-")
 }
 
-fn entry(list: EntryList, index: usize, time_format: TimeFormat, limits: PageLimits) -> Markup {
+fn entry(
+    list: EntryList,
+    index: usize,
+    curves: &HashMap<&str, Markup>,
+    time_format: TimeFormat,
+    limits: PageLimits,
+) -> Markup {
     let entry = &list.entries[index];
     let certainty = match entry.certainty {
         Certainty::Proven => "proven",
@@ -67,6 +105,7 @@ fn entry(list: EntryList, index: usize, time_format: TimeFormat, limits: PageLim
                     }
                 }
             }
+            @if let Some(curve) = curves.get(&*list.name_of(index)) { (curve) }
             @if !entry.proof.is_empty() {
                 details open[index < EXPANDED_DIAGRAMS && list.is_alarm] {
                     summary { "Evidence" }
@@ -80,19 +119,23 @@ fn entry(list: EntryList, index: usize, time_format: TimeFormat, limits: PageLim
 /// A diagram with a column for each client and server, and an arrow for each message.
 fn sequence_diagram(proof: &[EvidenceItem], time_format: TimeFormat, limits: PageLimits) -> Markup {
     let mut parties: Vec<&str> = Vec::new();
-    for party in proof.iter().flat_map(|item| [&*item.client, &*item.server]) {
+    for party in proof.iter().filter_map(parties_of).flatten() {
         if !parties.contains(&party) {
             parties.push(party);
         }
     }
     let column = |party: &str| parties.iter().take_while(|other| **other != party).count();
     html! {
-        .sequence style={ "--parties:" (parties.len()) } {
+        .sequence style={ "--parties:" (parties.len().max(2)) } {
             .parties { @for party in &parties { b { (limits.truncate(party)) } } }
             @for item in proof {
                 .step {
                     span.faint { (time_format.millis(item.time)) ", frame " (item.frame) }
-                    (arrow(item, column(&item.client), column(&item.server), limits))
+                    @if let Some([client, server]) = parties_of(item) {
+                        (arrow(item, column(client), column(server), limits))
+                    } @else {
+                        .caption.failed[item.is_error] { (label(item, limits)) }
+                    }
                 }
             }
         }
@@ -106,8 +149,21 @@ fn arrow(item: &EvidenceItem, client: usize, server: usize, limits: PageLimits) 
         .map(|is_from_client| is_from_client == (client < server));
     html! {
         .lines.failed[item.is_error] style={ "--from:" (client.min(server)) ";--over:" (client.abs_diff(server)) } {
-            p title=(limits.truncate(&item.reason)) { span { (limits.truncate(&item.text)) } }
+            (label(item, limits))
             .arrow.right[is_rightward == Some(true)].left[is_rightward == Some(false)] {}
         }
+    }
+}
+
+/// The client and the server of a packet, if both are known.
+fn parties_of(item: &EvidenceItem) -> Option<[&str; 2]> {
+    Some([item.client.as_deref()?, item.server.as_deref()?])
+}
+
+/// What a packet is, and what it proves.
+fn label(item: &EvidenceItem, limits: PageLimits) -> Markup {
+    html! {
+        p { span { (limits.truncate(&item.text)) } }
+        @if item.reason.text != item.text.text { p.reason { span { (limits.truncate(&item.reason)) } } }
     }
 }

@@ -3,7 +3,6 @@
 use kraft_protocol::util::text::truncate_utf8;
 use maud::{Markup, html};
 
-use crate::cell::{Cells, ColumnType};
 use crate::entry::MAX_ENTRIES_SHOWN;
 use crate::text::lines::{pluralize, sanitize};
 use crate::timeline::MAX_LANES;
@@ -52,14 +51,6 @@ impl PageLimits {
             shown.push_str("... (truncated; see the JSON)");
         }
         shown
-    }
-
-    /// The [truncated](PageLimits::truncate) text of a cell. Empty if the row has no such key.
-    pub(super) fn cell_text(self, row: &Cells, key: &str, column_type: ColumnType) -> String {
-        match row.get(key) {
-            Some(cell) => self.truncate(&column_type.format(cell)),
-            None => String::new(),
-        }
     }
 }
 

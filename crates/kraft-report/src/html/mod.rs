@@ -13,6 +13,7 @@ mod tables;
 use std::io;
 use std::path::Path;
 
+use foldhash::HashMap;
 use kraft_state::Frontend;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
@@ -22,8 +23,7 @@ use self::section::{PageSection, links};
 use super::events::{ShownEvent, split_by_importance};
 use super::headline::Headline;
 use super::overview::MAX_OVERVIEW_ROWS;
-use super::text::lines::pluralize;
-use super::text::lines::with_full_stop;
+use super::text::lines::{pluralize, with_full_stop};
 use super::text::report::MASKED;
 use super::{EVENTS_TABLE, Report, Verdict};
 
@@ -102,17 +102,21 @@ fn page(report: &Report, source: Option<&str>, limits: PageLimits) -> io::Result
 /// The sections before the tables, in order. Empty ones are left out.
 fn diagnosis_sections(report: &Report, limits: PageLimits) -> io::Result<Vec<PageSection>> {
     let [problems, warnings, resolved, notes] = report.lists();
-    let entries = |list| entries::section(list, report.time_format(), limits);
+    let mut sections = Vec::from_iter(entries::summary(report.lists(), limits));
+    let mut curves = HashMap::default();
+    let mut all_charts = None;
+    if let Some(axis) = &TimeAxis::new(report) {
+        sections.extend(lanes::section(report, axis, limits));
+        curves = charts::lag_curves(&report.timeline, axis, limits).map_err(io::Error::other)?;
+        all_charts = charts::section(&report.timeline, axis, limits).map_err(io::Error::other)?;
+    }
 
-    let mut sections = Vec::new();
+    let entries = |list| entries::section(list, &curves, report.time_format(), limits);
     sections.extend(entries(problems));
     sections.extend(entries(warnings));
     sections.extend(not_read(report, limits));
     sections.extend(entries(resolved));
-    if let Some(axis) = &TimeAxis::new(report) {
-        sections.extend(lanes::section(report, axis, limits));
-        sections.extend(charts::section(&report.timeline, axis, limits).map_err(io::Error::other)?);
-    }
+    sections.extend(all_charts);
     sections.extend(entries(notes));
     sections.extend(report.describe_omitted_notes().map(|text| PageSection {
         title: "Omitted",
@@ -122,13 +126,16 @@ fn diagnosis_sections(report: &Report, limits: PageLimits) -> io::Result<Vec<Pag
     Ok(sections)
 }
 
-/// The verdict in words. Unlike the text report, the page also has a headline for problems.
+/// The verdict in words, which count the problems and the warnings.
 fn headline(report: &Report) -> Headline {
-    Headline::of(report, Frontend::CommandLine).unwrap_or_else(|| Headline {
-        title: format!("{} found", pluralize(report.problems.len() as u64, "problem")),
-        detail: None,
-        footnote: None,
-    })
+    match Headline::of(report, Frontend::CommandLine) {
+        Some(headline) if report.warnings.is_empty() || headline.detail.is_some() => headline,
+        _ => Headline {
+            title: format!("{} found", report.count_alarms()),
+            detail: None,
+            footnote: None,
+        },
+    }
 }
 
 fn verdict(report: &Report, source: Option<&str>) -> Markup {

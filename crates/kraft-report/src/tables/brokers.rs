@@ -18,8 +18,8 @@ use crate::cell::{Cell, ColumnType};
 use crate::filter;
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, data, duration, integer, named, problem, status, text,
-    timestamp, to_integer,
+    Column, CountedRows, Row, TableContext, TableSection, data, duration, integer, named, problem, report_section,
+    status, text, timestamp, to_integer,
 };
 use crate::selection::TappedPdu;
 
@@ -51,6 +51,7 @@ impl Row for BrokerRow {
     const COLUMNS: &'static [Column<BrokerRow>] = &[
         integer("Broker", |row, state| to_integer(row.process(state)?.node.id)),
         status(),
+        report_section(),
         named("Address", BrokerRow::address),
         named("Source", |row, _| Some(row.host?.into())),
         text("State", BrokerRow::write_state),

@@ -10,7 +10,7 @@ use kraft_protocol::decode::Codec;
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
 use kraft_protocol::schema::{self, Api};
 use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, RedactableText, TimeDelta};
-use kraft_state::facts::{ClientKey, ProducerSettings};
+use kraft_state::facts::{BatchCodecs, ClientKey, ProducerSettings};
 use kraft_state::{ClientRole, Connection, State, is_regular_api};
 
 use super::counters::Period;
@@ -18,8 +18,8 @@ use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, keys};
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, data, duration, integer, named, observed, problem, status,
-    text, to_integer, word,
+    Column, CountedRows, Row, TableContext, TableSection, data, duration, flag, integer, named, observed, problem,
+    report_section, status, text, to_integer, word,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -92,8 +92,7 @@ struct ProducerProfile {
     is_transactional: bool,
     /// `None` if no batch has shown it.
     is_idempotent: Option<bool>,
-    /// The codec of the last compressed batch. A library may leave small batches uncompressed.
-    codec: Option<Codec>,
+    codecs: BatchCodecs,
     batches: u64,
     records: u64,
     sampled_batches: u32,
@@ -108,6 +107,7 @@ impl ProducerProfile {
         self.acks = settings.acks;
         self.is_transactional |= settings.is_transactional;
         for traffic in &request.traffic.topics {
+            self.codecs.add(traffic.codecs);
             // A request has one batch for each partition.
             if traffic.batch_checksums.len() == traffic.partitions {
                 self.batches += traffic.partitions as u64;
@@ -118,7 +118,7 @@ impl ProducerProfile {
         let Some(batch) = &settings.first_batch else { return };
         self.is_idempotent = Some(batch.is_idempotent);
         let Some(compressed) = &batch.compressed else { return };
-        self.codec = Some(compressed.codec);
+
         let is_complete = self.sampled_batches == SAMPLED_BATCHES || self.uncompressed_bytes >= SAMPLED_BYTES;
         if is_complete || budget.bytes == 0 || budget.parts == 0 {
             return;
@@ -127,21 +127,6 @@ impl ProducerProfile {
         if let Some(size) = compressed.uncompressed_size(budget) {
             self.compressed_bytes += compressed.size();
             self.uncompressed_bytes += size;
-        }
-    }
-
-    fn idempotence(&self) -> Option<&'static str> {
-        if self.is_transactional {
-            return Some("transactional");
-        }
-        Some(if self.is_idempotent? { "yes" } else { "no" })
-    }
-
-    fn codec_name(&self) -> Option<&'static str> {
-        match self.codec {
-            Some(codec) => Some(codec.name()),
-            None if self.is_idempotent.is_some() => Some("none"),
-            None => None,
         }
     }
 
@@ -161,6 +146,20 @@ pub(super) fn write_acks(acks: i16, out: &mut RedactableText) {
         ALL => write!(out.text, "all"),
         acks => write!(out.text, "{acks}"),
     };
+}
+
+/// Writes `none`, `lz4`, or for mixed batches the share of each codec: `lz4 (2 %)`. Writes nothing without batches.
+pub(super) fn write_codecs(codecs: BatchCodecs, out: &mut RedactableText) {
+    let total: u64 = codecs.counts().map(|(_, count)| count).sum();
+    for (codec, count) in codecs.counts() {
+        let comma = if out.is_empty() { "" } else { ", " };
+        let _ = match (codec.map(Codec::name), count * 100 / total) {
+            (name, 100) => write!(out.text, "{}", name.unwrap_or("none")),
+            (None, _) => continue,
+            (Some(name), 0) => write!(out.text, "{comma}{name} (<1 %)"),
+            (Some(name), percent) => write!(out.text, "{comma}{name} ({percent} %)"),
+        };
+    }
 }
 
 /// The part of a connection that was seen.
@@ -227,10 +226,9 @@ struct ClientRow {
     requests: u32,
     /// The number of responses with an error. `None` if no response was captured.
     errors: Option<u32>,
-    /// The sizes of the requests and of the responses. As in the metrics of a broker, "in" means requests and "out"
-    /// means responses.
-    bytes_in: i64,
-    bytes_out: i64,
+    /// The sizes of the requests and of the responses.
+    bytes_sent: i64,
+    bytes_received: i64,
     connections: ConnectionCount,
     throttled: TimeDelta,
 }
@@ -241,6 +239,7 @@ impl Row for ClientRow {
     const COLUMNS: &'static [Column<ClientRow>] = &[
         named("Client", |row, _| Some(row.client.id?.into())),
         status(),
+        report_section(),
         named("Address", |row, _| Some(row.client.host.into())),
         word("Role", |row, state| Some(row.role(state))),
         named("Software", |row, state| Some(row.identity(state).software?.into())),
@@ -250,9 +249,9 @@ impl Row for ClientRow {
         text("User", ClientRow::write_users),
         integer("Requests", |row, _| to_integer(row.requests)),
         integer("Errors", |row, _| to_integer(row.errors?)),
-        integer("Bytes", |row, _| Some(row.bytes_in + row.bytes_out)),
-        integer("Bytes in", |row, _| Some(row.bytes_in)),
-        observed("Bytes out", |row| Some(row.bytes_out)),
+        integer("Bytes", |row, _| Some(row.bytes_sent + row.bytes_received)),
+        integer("Bytes sent", |row, _| Some(row.bytes_sent)),
+        observed("Bytes received", |row| Some(row.bytes_received)),
         integer("Connections", |row, _| to_integer(row.connections.total)),
         integer("Max open", |row, _| to_integer(row.connections.max_open)),
         duration("Throttled", |row| {
@@ -263,8 +262,13 @@ impl Row for ClientRow {
                 write_acks(producer.acks, out);
             }
         }),
-        word("Idempotent", |row, _| row.producer.as_ref()?.idempotence()),
-        word("Codec", |row, _| row.producer.as_ref()?.codec_name()),
+        flag("Idempotent", |row| row.producer.as_ref()?.is_idempotent),
+        flag("Transactional", |row| Some(row.producer.as_ref()?.is_transactional)),
+        text("Codec", |row, _, out| {
+            if let Some(producer) = &row.producer {
+                write_codecs(producer.codecs, out);
+            }
+        }),
         data("Compression ratio", ColumnType::Decimal, |row, _| {
             let ratio = row.producer.as_ref().and_then(|producer| producer.compression_ratio());
             ratio.map_or(Cell::Unknown, Cell::Float)
@@ -308,8 +312,8 @@ impl ClientRow {
             producer: None,
             requests: 0,
             errors: None,
-            bytes_in: 0,
-            bytes_out: 0,
+            bytes_sent: 0,
+            bytes_received: 0,
             connections: ConnectionCount::default(),
             throttled: TimeDelta::ZERO,
         }
@@ -320,11 +324,11 @@ impl ClientRow {
         self.users.extend(state.connection(pdu.connection).session.user);
         if pdu.direction == Direction::Request {
             self.requests += 1;
-            self.bytes_in += i64::from(pdu.bytes);
+            self.bytes_sent += i64::from(pdu.bytes);
             self.count_api(pdu);
         } else {
             *self.errors.get_or_insert(0) += u32::from(pdu.traffic.error.is_some());
-            self.bytes_out += i64::from(pdu.bytes);
+            self.bytes_received += i64::from(pdu.bytes);
         }
         self.connections.add(pdu, state);
         self.throttled = self.throttled + pdu.traffic.throttle;

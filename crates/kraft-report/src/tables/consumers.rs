@@ -13,7 +13,7 @@ use crate::cell::ColumnType;
 use crate::row_entries::RowOwner;
 use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, client, client_address, cluster, data, duration, integer,
-    named, observed, status, timestamp, to_integer, word,
+    named, observed, report_section, status, timestamp, to_integer, word,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -101,6 +101,7 @@ impl Row for ConsumerRow {
     const COLUMNS: &'static [Column<ConsumerRow>] = &[
         client("Client"),
         status(),
+        report_section(),
         client_address(),
         named("Topic", |row, _| Some(row.topic.into())),
         integer("Partitions", |row, _| to_integer(row.partitions?)),
@@ -111,7 +112,7 @@ impl Row for ConsumerRow {
         integer("Aborted", |row, _| row.deliveries.aborted),
         integer("Unfetched", |row, _| row.unfetched),
         observed("Bytes", |row| to_integer(row.received.bytes)),
-        integer("Fetches", |row, _| to_integer(row.fetches?.responses)),
+        observed("Fetches", |row| to_integer(row.fetches?.responses)),
         observed("With records", |row| to_integer(row.received.messages)),
         duration("Latency", |row| row.fetches?.latency.mean()),
         duration("Pause", |row| row.fetches?.pause.mean()),
@@ -302,6 +303,11 @@ impl Table for ConsumerTable {
 
         let fetches = &mut connection.fetches;
         if pdu.direction == Direction::Request {
+            // The time of the exchanges that a filter has left out is no pause.
+            let configs = pdu.traffic.fetch_config.zip(fetches.config());
+            if configs.is_some_and(|(config, previous)| config.skips_epoch_after(previous)) {
+                connection.delivered_at = None;
+            }
             let config = pdu.traffic.fetch_config.or(fetches.config());
             fetches.last_request = Some((pdu.frame_ref.time, config));
             return;
@@ -311,7 +317,8 @@ impl Table for ConsumerTable {
         if let Some(latency) = pdu.latency() {
             fetches.latency.add(latency);
         }
-        if let Some(delivered_at) = connection.delivered_at.take() {
+        let has_request = fetches.last_request.is_some_and(|(time, _)| time >= pdu.began_at());
+        if let (Some(delivered_at), true) = (connection.delivered_at.take(), has_request) {
             // A pipelined request was sent before the previous response.
             fetches.pause.add((pdu.began_at() - delivered_at).max(TimeDelta::ZERO));
         }
@@ -349,6 +356,13 @@ impl Table for ConsumerTable {
         by_partition.order_by(|row| (row.reader, row.target));
 
         let fetches = self.fetches_by_topic(state);
+        // Without responses, there are no accounts.
+        for &(client, topic) in fetches.keys() {
+            if !self.topics.is_omitted(client, topic) {
+                received.entry((client, topic)).or_default();
+            }
+        }
+
         let by_topic = received.into_iter().map(|((client, topic), received)| {
             let of_topic = accounts.get(&(ReaderId::Consumer(client), topic));
             let of_topic = of_topic.map_or(&[][..], Vec::as_slice);

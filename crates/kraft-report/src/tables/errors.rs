@@ -16,8 +16,8 @@ use super::table::Table;
 use crate::cell::{Cell, ColumnType};
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, client, client_address, data, integer, named, status, text,
-    timestamp, to_integer, word,
+    Column, CountedRows, Row, TableContext, TableSection, client, client_address, data, integer, named, report_section,
+    status, text, timestamp, to_integer, word,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -79,6 +79,7 @@ impl Row for ErrorRow {
     const COLUMNS: &'static [Column<ErrorRow>] = &[
         client("Client"),
         status(),
+        report_section(),
         word("API", |row, _| Some(schema::api(row.key.api)?.name)),
         text("Error", |row, _, out| match ErrorCode::from_code(row.key.code.into()) {
             Some(error) => out.text.push_str(error.name),

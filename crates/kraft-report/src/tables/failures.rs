@@ -14,8 +14,8 @@ use kraft_state::State;
 use super::counters::Period;
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, integer, named, status, text, timestamp, to_integer, word,
-    write_server_filter,
+    Column, CountedRows, Row, TableContext, TableSection, integer, named, report_section, status, text, timestamp,
+    to_integer, word, write_server_filter,
 };
 
 /// A server, and why connections to it fail.
@@ -36,6 +36,7 @@ impl Row for FailureRow {
     const COLUMNS: &'static [Column<FailureRow>] = &[
         named("Address", |row, _| Some(row.server.into())),
         status(),
+        report_section(),
         word("State", |row, _| row.outcome),
         timestamp("First seen", |row| Some(row.period.first)),
         timestamp("Last seen", |row| Some(row.period.last)),

@@ -14,8 +14,8 @@ use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, PLAIN_LIST, abbreviate, keys};
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, cluster, data, integer, named, problem, status, text,
-    to_integer, word, write_filter,
+    Column, CountedRows, Row, TableContext, TableSection, cluster, data, integer, named, problem, report_section,
+    status, text, to_integer, word, write_filter,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -45,6 +45,7 @@ impl Row for GroupRow {
     const COLUMNS: &'static [Column<GroupRow>] = &[
         named("Group", |row, _| Some(row.group.into())),
         status(),
+        report_section(),
         word("State", |row, state| Some(row.membership(state)?.state.name())),
         problem(),
         word("Protocol", |row, state| row.group(state)?.protocol),
@@ -54,7 +55,7 @@ impl Row for GroupRow {
         data("Clients", PLAIN_LIST, GroupRow::clients),
         integer("Rebalances", |row, _| row.rebalances),
         integer("Lag", |row, state| state.lag_of(row.group)),
-        integer("Lag partitions", |row, _| {
+        integer("Lag known in", |row, _| {
             if row.partitions.is_none() && row.lags.is_empty() {
                 return None;
             }

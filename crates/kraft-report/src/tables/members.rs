@@ -9,7 +9,7 @@ use crate::cell::{Cell, ColumnType, PLAIN_LIST};
 use crate::row_entries::RowOwner;
 use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, client, client_address, cluster, data, duration, named,
-    status, timestamp, word,
+    report_section, status, timestamp, word,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -27,6 +27,7 @@ impl Row for MemberRow {
         named("Group", |row, _| Some(row.group.into())),
         client("Client"),
         status(),
+        report_section(),
         client_address(),
         word("State", MemberRow::state),
         named("Instance id", |row, _| Some(row.member.instance_id?.into())),

@@ -10,7 +10,7 @@ use super::table::Table;
 use crate::row_entries::RowOwner;
 use crate::rows::{
     Column, CountedRows, MAX_ROWS, Row, TableContext, TableSection, client, client_address, cluster, integer, named,
-    status, text, timestamp, write_filter,
+    report_section, status, text, timestamp, write_filter,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -31,6 +31,7 @@ impl Row for OffsetRow {
     const COLUMNS: &'static [Column<OffsetRow>] = &[
         named("Group", |row, _| Some(row.group.into())),
         status(),
+        report_section(),
         named("Partition", |row, _| Some(row.target.into())),
         client("Owner"),
         client_address(),

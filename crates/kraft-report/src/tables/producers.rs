@@ -1,20 +1,19 @@
 //! The producers table: what has become of the records of each producer, by topic and by partition.
 
 use foldhash::HashMap;
-use kraft_protocol::decode::Codec;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::util::{Direction, Name, OrderBy};
-use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::facts::{BatchCodecs, ClientKey, TopicPartition};
 use kraft_state::{ProducerAccount, State};
 
-use super::clients::write_acks;
+use super::clients::{write_acks, write_codecs};
 use super::counters::{Durations, TopicCounters, TopicsByClient, sum_of};
 use super::table::Table;
 use crate::cell::ColumnType;
 use crate::row_entries::RowOwner;
 use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, client, client_address, cluster, data, duration, integer,
-    named, observed, status, text, timestamp, to_integer, word,
+    named, observed, report_section, status, text, timestamp, to_integer,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -27,8 +26,7 @@ struct Producer {
     /// The age of the first record of each request when it was sent. This compares two clocks, so it may be negative.
     record_age: Durations,
     latency: Durations,
-    /// The codec of the last compressed batch. A library may leave small batches uncompressed.
-    codec: Option<Codec>,
+    codecs: BatchCodecs,
     /// The number of batches. A request has one for each partition.
     batches: u64,
 }
@@ -36,7 +34,7 @@ struct Producer {
 impl Producer {
     fn merge(&mut self, later: &Producer) {
         self.acks = later.acks.or(self.acks);
-        self.codec = later.codec.or(self.codec);
+        self.codecs.add(later.codecs);
         self.batches += later.batches;
         self.record_age.merge(later.record_age);
         self.latency.merge(later.latency);
@@ -75,6 +73,7 @@ impl Row for ProducerRow {
     const COLUMNS: &'static [Column<ProducerRow>] = &[
         client("Client"),
         status(),
+        report_section(),
         client_address(),
         named("Topic", |row, _| Some(row.topic.into())),
         integer("Partitions", |row, _| to_integer(row.partitions?)),
@@ -83,11 +82,7 @@ impl Row for ProducerRow {
         observed("Got error", |row| row.outcomes.failed),
         integer("Bytes", |row, _| to_integer(row.sent.bytes)),
         integer("Records/request", |row, _| row.sent.records_per_message()),
-        word("Compression", |row, _| {
-            // Without a count of records, no batch header was captured.
-            let uncompressed = if row.sent.records > 0 { "none" } else { "" };
-            Some(row.producer.codec.map_or(uncompressed, Codec::name))
-        }),
+        text("Compression", |row, _, out| write_codecs(row.producer.codecs, out)),
         integer("Batch size", |row, _| {
             to_integer(row.sent.bytes.checked_div(row.producer.batches)?)
         }),
@@ -167,7 +162,7 @@ impl ProducerTable {
                 return;
             };
             producer.acks = Some(settings.acks);
-            producer.codec = traffic.codec.or(producer.codec);
+            producer.codecs.add(traffic.codecs);
             producer.batches += traffic.partitions as u64;
             // The first batch belongs to the first topic.
             if let Some(created_at) = created_at.take() {

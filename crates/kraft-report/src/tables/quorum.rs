@@ -15,8 +15,8 @@ use super::failures;
 use super::table::Table;
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, integer, named, problem, status, text, timestamp, to_integer,
-    word, write_server_filter,
+    Column, CountedRows, Row, TableContext, TableSection, integer, named, problem, report_section, status, text,
+    timestamp, to_integer, word, write_server_filter,
 };
 use crate::selection::TappedPdu;
 
@@ -61,6 +61,7 @@ impl Row for NodeRow {
             to_integer(state.cluster.quorum_nodes.get(row.id)?.node)
         }),
         status(),
+        report_section(),
         named("Address", |row, _| Some(row.address?.into())),
         word("State", |row, state| Some(state.quorum_node_status(row.id).role.name())),
         problem(),

@@ -11,7 +11,8 @@ use super::table::Table;
 use crate::filter;
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, Row, TableContext, TableSection, integer, named, problem, status, text, timestamp, to_integer,
+    Column, Row, TableContext, TableSection, integer, named, problem, report_section, status, text, timestamp,
+    to_integer,
 };
 use crate::selection::TappedPdu;
 
@@ -78,6 +79,7 @@ impl Row for FollowerRow {
     const COLUMNS: &'static [Column<FollowerRow>] = &[
         integer("Follower", |row, _| to_integer(row.follower)),
         status(),
+        report_section(),
         named("Leader", |row, _| Some(row.position.server.into())),
         named("Furthest behind", |row, _| Some(row.target.into())),
         integer("Position", |row, _| row.position.next_offset),

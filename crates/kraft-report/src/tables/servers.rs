@@ -11,8 +11,8 @@ use super::failures;
 use super::table::Table;
 use crate::row_entries::RowOwner;
 use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, duration, integer, named, problem, status, text, timestamp,
-    to_integer, write_server_filter,
+    Column, CountedRows, Row, TableContext, TableSection, duration, integer, named, problem, report_section, status,
+    text, timestamp, to_integer, write_server_filter,
 };
 use crate::selection::TappedPdu;
 
@@ -39,6 +39,7 @@ impl Row for ServerRow {
     const COLUMNS: &'static [Column<ServerRow>] = &[
         named("Address", |row, _| Some(row.address.into())),
         status(),
+        report_section(),
         text("Role", |row, state, out| {
             if state.endpoints.servers.get(row.address).is_controller {
                 out.text.push_str("controller");

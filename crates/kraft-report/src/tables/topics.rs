@@ -13,7 +13,7 @@ use crate::cell::{Cell, ColumnType, PLAIN_LIST};
 use crate::row_entries::RowOwner;
 use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, cluster, data, duration, integer, named, observed, problem,
-    status, text, timestamp, to_integer, write_filter,
+    report_section, status, text, timestamp, to_integer, write_filter,
 };
 use crate::scope::Labels;
 use crate::selection::TappedPdu;
@@ -96,9 +96,10 @@ impl Row for TopicRow {
     const COLUMNS: &'static [Column<TopicRow>] = &[
         named("Topic", |row, _| Some(row.topic.into())),
         status(),
+        report_section(),
         data("Producers", PLAIN_LIST, |row, context| row.produced.clients(context)),
         observed("Records produced", TopicRow::produced_count),
-        observed("Bytes sent", |row| Some(row.produced.bytes)),
+        observed("Bytes in", |row| Some(row.produced.bytes)),
         data("Consumers", PLAIN_LIST, |row, context| row.consumed.clients(context)),
         observed("Records consumed", |row| Some(row.records_consumed)),
         observed("Bytes consumed", |row| Some(row.consumed.bytes)),
@@ -106,7 +107,7 @@ impl Row for TopicRow {
         data("Produced/s", ColumnType::Decimal, |row, context| {
             row.produced.rate(row.produced_count(), context)
         }),
-        data("Bytes sent/s", ColumnType::Decimal, |row, context| {
+        data("Bytes in/s", ColumnType::Decimal, |row, context| {
             row.produced.rate(Some(row.produced.bytes), context)
         }),
         data("Consumed/s", ColumnType::Decimal, |row, context| {

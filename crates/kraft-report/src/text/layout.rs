@@ -1,14 +1,13 @@
 //! The one layout of tables as text: a heading, and a line for each row. Names are never cut.
 
 use anstyle::AnsiColor::{Red, Yellow};
-use foldhash::{HashMap, HashSet};
 use kraft_diagnosis::Status;
 
 use super::lines::{FAINT, Lines, NORMAL, sanitize, width_of};
 use crate::cell::{Cell, Cells, ColumnType};
-use crate::excerpt::Excerpt;
+use crate::excerpt::{Excerpt, shown_cells};
 use crate::overview::status_of;
-use crate::rows::{STATUS_COLUMN, TableSection, json_key};
+use crate::rows::{STATUS_COLUMN, TableSection};
 
 /// The width of tables in a pipe.
 pub(super) const TABLE_WIDTH: usize = 120;
@@ -26,8 +25,9 @@ const OPEN_ENDED: [&str; 2] = ["Assignment", "Message"];
 /// The room that such a column needs.
 const MIN_OPEN_WIDTH: usize = 20;
 
-/// The columns that count rare events. They are left out if they are 0 in all rows.
-const RARE: [&str; 7] = [
+/// The columns that count rare events. They are left out if they are 0 or "no" in all rows.
+const RARE: [&str; 8] = [
+    "Transactional",
     "Errors",
     "Got error",
     "Delivered again",
@@ -37,18 +37,19 @@ const RARE: [&str; 7] = [
     "Votes requested",
 ];
 
-struct TextColumn {
-    name: &'static str,
-    is_text: bool,
+/// The texts of one column.
+pub(crate) struct TextColumn {
+    pub(crate) name: &'static str,
+    pub(crate) is_text: bool,
     width: usize,
     /// The heading, and then the cell of each row.
-    texts: Vec<String>,
+    pub(crate) texts: Vec<String>,
 }
 
 /// The texts of some rows of a section.
-pub(super) struct TextTable<'a> {
+pub(crate) struct TextTable<'a> {
     rows: &'a [&'a Cells],
-    columns: Vec<TextColumn>,
+    pub(crate) columns: Vec<TextColumn>,
     /// The headings of the columns that have values, but are not shown in full.
     pub(super) dropped: Vec<&'static str>,
 }
@@ -56,7 +57,7 @@ pub(super) struct TextTable<'a> {
 impl<'a> TextTable<'a> {
     /// Fits the [`Excerpt`] of `rows` into `width` columns, or has all of it without a width.
     /// `all_rows` shows which client ids need their address.
-    pub(super) fn new(
+    pub(crate) fn new(
         section: &TableSection,
         rows: &'a [&'a Cells],
         all_rows: &[Cells],
@@ -69,14 +70,14 @@ impl<'a> TextTable<'a> {
             dropped: Vec::new(),
         };
         let mut room = width.unwrap_or(usize::MAX);
-        for name in excerpt.main.iter().chain(excerpt.further).chain(excerpt.verbose) {
+        for name in excerpt.columns() {
             let mut column = TextColumn::new(name, section, rows, all_rows);
-            let is_main = excerpt.main.contains(name);
-            if column.is_empty() && (!is_main || [STATUS_COLUMN, "Cluster"].contains(name)) {
+            let is_main = excerpt.main.contains(&name);
+            if column.is_empty() && (!is_main || [STATUS_COLUMN, "Cluster"].contains(&name)) {
                 continue;
             }
-            let is_shortened = OPEN_ENDED.contains(name) && column.shorten_to(room.max(MIN_OPEN_WIDTH));
-            let is_wanted = width.is_none() || !excerpt.verbose.contains(name);
+            let is_shortened = OPEN_ENDED.contains(&name) && column.shorten_to(room.max(MIN_OPEN_WIDTH));
+            let is_wanted = width.is_none() || !excerpt.verbose.contains(&name);
             let is_shown = is_main || (is_wanted && table.dropped.is_empty() && column.width <= room);
             if is_shown {
                 room = room.saturating_sub(column.width + COLUMN_GAP.len());
@@ -105,18 +106,12 @@ impl<'a> TextTable<'a> {
 
 impl TextColumn {
     fn new(name: &'static str, section: &TableSection, rows: &[&Cells], all_rows: &[Cells]) -> TextColumn {
-        let found = section.columns.iter().find(|(known, _)| *known == name);
-        let &(_, column_type) = found.expect("an excerpt only names columns of its section");
-        let key = json_key(name);
-        let shared_ids = shared_client_ids(&key, all_rows);
+        let column_type = section.column_type(name);
 
         let mut texts = vec![name.to_owned()];
-        for row in rows {
-            let text = match (column_type, row.get(&key).unwrap_or(&Cell::Unknown)) {
+        for cell in shown_cells(name, rows, all_rows) {
+            let text = match (column_type, &cell) {
                 (ColumnType::Time, Cell::Float(seconds)) => format!("{seconds:.1} s"),
-                (_, Cell::Text(id)) if shared_ids.contains(&*id.text) => {
-                    format!("{id}@{}", row.text("client_address").unwrap_or(UNKNOWN))
-                }
                 (_, cell) => column_type.format(cell),
             };
             texts.push(sanitize(if text.is_empty() { UNKNOWN } else { &text }));
@@ -136,7 +131,7 @@ impl TextColumn {
         let is_rare = RARE.contains(&self.name);
         self.texts[1..]
             .iter()
-            .all(|text| text == UNKNOWN || (is_rare && text == "0"))
+            .all(|text| text == UNKNOWN || (is_rare && matches!(text.as_str(), "0" | "no")))
     }
 
     /// Replaces the words that exceed `width` with three dots. Returns whether there were any.
@@ -162,21 +157,4 @@ impl TextColumn {
             format!("{padding}{text}")
         }
     }
-}
-
-/// The client ids under `key` that occur with several addresses. They are shown as `ID@ADDRESS`, which `--client` takes.
-fn shared_client_ids<'a>(key: &str, rows: &'a [Cells]) -> HashSet<&'a str> {
-    let mut shared = HashSet::default();
-    if !["client", "owner"].contains(&key) {
-        return shared;
-    }
-    let mut first_addresses = HashMap::default();
-    for row in rows {
-        let address = row.text("client_address");
-        let id = row.text(key);
-        if *first_addresses.entry(id).or_insert(address) != address {
-            shared.extend(id);
-        }
-    }
-    shared
 }

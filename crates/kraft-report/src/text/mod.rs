@@ -2,7 +2,7 @@
 //! text.
 
 pub(crate) mod entry;
-mod layout;
+pub(crate) mod layout;
 pub(crate) mod lines;
 pub(crate) mod report;
 pub(crate) mod table;

@@ -103,7 +103,7 @@ impl Report {
     }
 
     /// Returns `2 problems and 1 warning`.
-    fn count_alarms(&self) -> String {
+    pub(crate) fn count_alarms(&self) -> String {
         join_counts(
             &[(self.problems.len(), "problem"), (self.warnings.len(), "warning")],
             " and ",

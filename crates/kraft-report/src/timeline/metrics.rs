@@ -2,12 +2,15 @@
 
 use std::cmp::Reverse;
 
+use foldhash::HashMap;
+use kraft_diagnosis::Diagnosis;
 use kraft_protocol::util::{Mergeable, Name, OrderBy, TimeDelta, TimeGrid, TimeSeries};
 use kraft_state::facts::ProducedRecords;
 use kraft_state::{LagValue, State};
 
 use super::{GroupLag, Interval};
-use crate::entry::text_of;
+use crate::entry::{MAX_ENTRIES_SHOWN, text_of};
+use crate::row_entries::entry_name;
 use crate::selection::{Selection, TappedPdu};
 use crate::tables::counters::Durations;
 
@@ -83,17 +86,39 @@ impl MetricsBuilder {
     }
 }
 
-/// The lag over time of the groups whose lag gets largest.
-pub(super) fn largest_lags(groups: impl Iterator<Item = Name>, grid: TimeGrid, state: &State) -> Vec<GroupLag> {
-    let mut lags: Vec<GroupLag> = groups.filter_map(|name| group_lag(name, grid, state)).collect();
+/// The lag over time of the groups whose lag gets largest, and of those that have an entry. The largest come first.
+pub(super) fn notable_lags(
+    groups: impl Iterator<Item = Name>,
+    diagnosis: &Diagnosis,
+    grid: TimeGrid,
+    state: &State,
+) -> Vec<GroupLag> {
+    let mut entries = HashMap::<Name, Vec<String>>::default();
+    for entry in diagnosis
+        .sections()
+        .into_iter()
+        .flat_map(|list| list.iter().take(MAX_ENTRIES_SHOWN))
+    {
+        let main = entry.main();
+        if let (Some(group), Some(number)) = (main.component.group(), entry.number) {
+            entries
+                .entry(group)
+                .or_default()
+                .extend(entry_name(main.status, number));
+        }
+    }
+
+    let lag_of = |name| group_lag(name, entries.remove(&name).unwrap_or_default(), grid, state);
+    let mut lags: Vec<GroupLag> = groups.filter_map(lag_of).collect();
     lags.order_by(|group| Reverse(group.lag.iter().copied().max()));
-    lags.truncate(MAX_LAG_GROUPS);
+    let smaller = lags.split_off(lags.len().min(MAX_LAG_GROUPS));
+    lags.extend(smaller.into_iter().filter(|group| !group.entries.is_empty()));
     lags
 }
 
 /// The lag of a group over time. The last value is the lag that the groups table shows. Returns `None` if it was never
 /// known.
-fn group_lag(name: Name, grid: TimeGrid, state: &State) -> Option<GroupLag> {
+fn group_lag(name: Name, entries: Vec<String>, grid: TimeGrid, state: &State) -> Option<GroupLag> {
     let group = state.groups.all.get(&name)?;
     let history = group.history.as_ref()?;
     let mut series = history.lags.clone();
@@ -118,5 +143,6 @@ fn group_lag(name: Name, grid: TimeGrid, state: &State) -> Option<GroupLag> {
     Some(GroupLag {
         group: text_of(name, state),
         lag,
+        entries,
     })
 }

@@ -28,7 +28,7 @@ pub struct Timeline {
     pub interval: f64,
     /// The metrics for each interval, from the first frame to the last.
     pub intervals: Vec<Interval>,
-    /// The consumer lag of the groups whose lag gets largest.
+    /// The consumer lag of the groups whose lag gets largest, and of those that have an entry.
     pub lags: Vec<GroupLag>,
 }
 
@@ -129,6 +129,8 @@ pub struct GroupLag {
     pub group: RedactableText,
     /// The lag in records for each interval; `None` while it is unknown. The last value is that in the table of groups.
     pub lag: Vec<Option<i64>>,
+    /// The entries about the group: `Problem 2`.
+    pub entries: Vec<String>,
 }
 
 /// Collects the data for a [`Timeline`].
@@ -172,7 +174,7 @@ impl TimelineBuilder {
             .lanes
             .groups()
             .filter(|group| scope.contains(Labels::group(*group)));
-        let lags = metrics::largest_lags(groups, grid, state);
+        let lags = metrics::notable_lags(groups, diagnosis, grid, state);
         Timeline {
             lanes,
             lanes_omitted,

@@ -19,11 +19,11 @@ use kafka_protocol::messages::{
     LeaveGroupResponse, TopicName,
 };
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
-use kraft_report::Importance;
+use kraft_report::{EVENTS_TAP, Importance, Narrowing, Scope};
 use kraft_testing::batches::{METADATA_TOPIC, batch, fetch_response, metadata_record, record};
 use kraft_testing::consumer::{Consumer, billing, offset_commit, orders};
 use kraft_testing::recordings::report_of_recording;
-use kraft_testing::reports::{report, timeline, verbose};
+use kraft_testing::reports::{report, run_tap, timeline, verbose};
 use kraft_testing::scenario::{CONTROLLER_2, HOST_1, Scenario};
 use kraft_testing::scenes::changes::{BROKER, DELETE, SET, TOPIC, alter_config, exchange};
 use kraft_testing::scenes::progress::{NOTHING, fetch_as_follower};
@@ -348,4 +348,27 @@ fn config_record(name: &str, value: &str) -> Vec<u8> {
 /// A PartitionChangeRecord v0 of `orders` with a new leader.
 fn leader_record(index: i32, leader: u8) -> Vec<u8> {
     metadata_record(5, 0, &[&index.to_be_bytes(), &TOPIC_ID, &[1, 1, 4, 0, 0, 0, leader]])
+}
+
+#[test]
+fn a_narrowed_timeline_has_the_folded_changes_of_its_topic_and_no_others() {
+    let topics: Vec<_> = (0..30).map(|index| (format!("t{index}"), 0)).collect();
+    let (request, response) = create_topics(&topics);
+    let mut scenario = Scenario::new();
+    exchange(&mut scenario, 7, &request, &response);
+    for topic in ["t0", "t19", "t25"] {
+        let narrowing = Narrowing {
+            topics: vec![topic.into()],
+            ..Narrowing::default()
+        };
+        let scope = Scope::new(&narrowing, scenario.analysis.state()).expect("the topic exists");
+        let report = run_tap(&scenario, EVENTS_TAP, |_| true).report_on(&scope, &scenario.analysis, None);
+        let [event] = &report.events[..] else {
+            panic!("{:?}", report.events)
+        };
+        assert!(
+            event.text.starts_with(&format!("Topic {topic} was created")) && !event.text.contains("plus"),
+            "{event:?}"
+        );
+    }
 }

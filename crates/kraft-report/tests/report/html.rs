@@ -19,10 +19,15 @@ fn the_page_has_the_verdict_the_charts_and_the_tables_in_order() {
     );
     let parts = [
         "<h1>1 problem found",
+        "<h2>Summary",
         "Group pill is stuck at offset 3 of pill-0, with at least 64 records waiting",
-        "Fetch v18 response: 67 records of pill",
         "<h2>State over time",
         "<title>rebalancing",
+        "<h2>Problems",
+        "Consumer lag",
+        "<polyline",
+        "Fetch v18 response: 67 records of pill",
+        "<h2>Charts",
         "Records/s",
         "Errors/s",
         "Request latency",
@@ -89,10 +94,7 @@ fn first_cell<'a>(page: &'a str, title: &str, column: &str) -> Option<&'a str> {
 fn the_tables_show_the_lag_of_a_partition_unless_its_log_end_is_out_of_date() {
     const COLUMNS: [&str; 3] = ["Committed", "Log end", "Lag"];
     let fetching = page(&report_of("faults/report-open-transaction"));
-    assert_eq!(
-        first_cell(&fetching, "Groups", "Lag by partition"),
-        Some("payments-0: 66")
-    );
+    assert_eq!(first_cell(&fetching, "Groups", "Lag"), Some("66"));
     assert_eq!(
         COLUMNS.map(|column| first_cell(&fetching, "Group offsets", column)),
         [Some("20"), Some("86"), Some("66")]
@@ -100,10 +102,11 @@ fn the_tables_show_the_lag_of_a_partition_unless_its_log_end_is_out_of_date() {
 
     // The last Fetch request is almost a minute old.
     let stuck = page(&report_of("faults/report-poison-pill"));
-    assert_eq!(first_cell(&stuck, "Groups", "Lag by partition"), None);
+    assert_eq!(first_cell(&stuck, "Groups", "Lag"), Some("-"));
+    assert_eq!(first_cell(&stuck, "Groups", "Status"), Some("Problem 1"));
     assert_eq!(
         COLUMNS.map(|column| first_cell(&stuck, "Group offsets", column)),
-        [Some("3"), None, None]
+        [Some("3"), None, Some("-")]
     );
 }
 
@@ -219,4 +222,20 @@ fn the_longest_texts_everywhere_give_less_than_2_mb() {
         "{} bytes",
         text.len()
     );
+}
+
+#[test]
+fn the_headline_counts_warnings_and_a_packet_of_unknown_parties_has_no_lane() {
+    let mut report = report_of("faults/report-poison-pill");
+    let lanes = between(&page(&report), "class=\"parties\"", "</div>").to_owned();
+    report.warnings = report.problems.clone();
+    let evicted = &mut report.problems[0].proof[1];
+    evicted.client = None;
+    evicted.server = None;
+    let reason = evicted.reason.to_string();
+
+    let text = page(&report);
+    assert_eq!(between(&text, "<h1>", "</h1>"), "1 problem and 1 warning found");
+    assert_eq!(between(&text, "class=\"parties\"", "</div>"), lanes);
+    assert!(between(&text, "class=\"caption", "</div>").contains(&reason));
 }

@@ -135,7 +135,7 @@ fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
         "{problem}"
     );
     assert!(
-        problem.who == ["client-1 (host-1)"] && problem.proof[0].client == "client-1 (host-1)",
+        problem.who == ["client-1 (host-1)"] && problem.proof[0].client.as_deref() == Some("client-1 (host-1)"),
         "{problem:?}"
     );
     assert!(

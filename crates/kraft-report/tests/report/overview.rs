@@ -136,7 +136,7 @@ fn unhealthy_rows_come_first_and_omitted_rows_are_counted() {
 
     let text = verbose(&report);
     let lines = section(&text, "Clients");
-    assert!(lines[1].starts_with("  worker-1  problem"), "{text}");
+    assert!(lines[1].starts_with("  worker-1  Problem 1 "), "{text}");
     assert_eq!(
         lines.last(),
         Some(&"  1095 more rows: --table clients, or tshark -z kraft,clients")
@@ -325,4 +325,12 @@ fn old_metadata_does_not_tell_which_partitions_are_offline() {
         reports::report(&scenario).tables["topics"][0]["offline"].clone()
     };
     assert_eq!([10, 20].map(offline_after), [Cell::Number(0), Cell::Unknown]);
+}
+
+#[test]
+fn mixed_batches_have_the_share_of_their_codec() {
+    let report = report("verdicts/small-batches.pcap.zst");
+    assert_eq!(report.tables["producers"][0]["compression"], "lz4 (2 %)");
+    let client = serde_json::json!(row(&report, "clients", "codec", "lz4 (2 %)"));
+    assert_eq!([&client["idempotent"], &client["transactional"]], [false, false]);
 }

@@ -1,7 +1,8 @@
 //! Tests that `--client`, `--group` and `--topic` select from the whole report, and that the overview fits a screen.
 
 use kraft_capture::{Reader, report_from};
-use kraft_report::{Cells, Entry, Narrowing, Report, Verdict};
+use kraft_report::{Cells, Entry, Event, Narrowing, Report, Verdict};
+use kraft_state::thresholds::SAME_EVENT;
 use kraft_testing::corpus::{all_captures, in_parallel, name, regression_captures, sample};
 use kraft_testing::files::in_repository;
 use kraft_testing::reports::verbose;
@@ -21,6 +22,15 @@ fn entries(report: &Report) -> impl Iterator<Item = &Entry> {
 
 fn column(rows: &[Cells], key: &str) -> Vec<String> {
     rows.iter().map(|row| row[key].to_string()).collect()
+}
+
+/// Whether an event of the whole timeline is the `single` one, or counts the further changes of its burst.
+fn stands_for(event: &Event, single: &Event) -> bool {
+    let is_in_burst = event.text.contains(", plus ")
+        && single.importance == event.importance
+        && single.frame >= event.frame
+        && single.time - event.time < SAME_EVENT;
+    event.text == single.text || is_in_burst
 }
 
 /// One narrowing for each of the first clients, groups and topics of a report, with the table and the row that it names.
@@ -64,7 +74,10 @@ fn narrowing_changes_no_entry_row_or_event_and_keeps_the_problems_of_what_it_nam
                     assert!(rows.iter().all(|row| whole.tables[name].contains(row)), "{context}");
                 }
                 for event in &narrowed.events {
-                    assert!(whole.events.iter().any(|other| other.text == event.text), "{context}");
+                    assert!(
+                        whole.events.iter().any(|other| stands_for(other, event)),
+                        "{context}: {event:?}"
+                    );
                 }
             }
         },
@@ -135,7 +148,7 @@ fn with_a_problem_the_overview_has_its_rows_first_and_then_the_others() {
     assert_eq!(names, ["web", "healthy"], "{text}");
     let rows_of_web = text
         .lines()
-        .filter(|line| line.starts_with("  web ") && line.contains(" problem "));
+        .filter(|line| line.starts_with("  web ") && line.contains(" Problem 1 "));
     assert_eq!(rows_of_web.count(), 3, "{text}");
     assert!(text.contains("23 more rows: --table clients"), "{text}");
 }
@@ -155,21 +168,45 @@ fn a_long_name_is_never_cut_and_leaves_room_for_the_main_numbers() {
     assert!(tables.lines().all(|line| line.len() <= 120), "{text}");
     expect_test::expect![[r#"
         Clients
-        Client                                                        Status   Address     Bytes in  Bytes out  Connections
-        xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx  -        10.20.0.10      3540       1140            1
-        web                                                           problem  10.20.0.11      2400       1140            1
-        (-v, or verbose in tshark, adds: Max open, Idempotent, Records/batch, Requests, Requests by API)
+        Client                                                        Status     Address     Bytes sent  Bytes received
+        xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx  -          10.20.0.10        3540            1140
+        web                                                           Problem 1  10.20.0.11        2400            1140
+        (-v, or verbose in tshark, adds: Connections, Max open, Idempotent, Records/batch, Requests, Requests by API)
         Errors
-        Client  Status   Error                       Responses  API      Resource
-        web     problem  TOPIC_AUTHORIZATION_FAILED         20  Produce  orders-0
+        Client  Status     Error                       Responses  API      Resource
+        web     Problem 1  TOPIC_AUTHORIZATION_FAILED         20  Produce  orders-0
         (-v, or verbose in tshark, adds: First, Last, Server)
         Producers
-        Client                                                        Status   Topic   Sent  Compression  Batch size  Got error
-        xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx  -        orders    20  none                 78          0
-        web                                                           problem  orders    20  none                 78         20
-        (-v, or verbose in tshark, adds: Acks, Acked, Age at send, Latency, Bytes, Records/request, Last, Client address)"#]].assert_eq(&Vec::from_iter(tables.split("\n\n").take(3)).join("\n"));
+        Client                                                        Status     Topic   Sent  Compression  Batch size
+        xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx  -          orders    20  none                 78
+        web                                                           Problem 1  orders    20  none                 78
+        (-v, or verbose in tshark, adds: Got error, Acks, Acked, Age at send, Latency, Bytes, Records/request, Last, Client
+        address)"#]].assert_eq(&Vec::from_iter(tables.split("\n\n").take(3)).join("\n"));
     assert_eq!(
         table(200).matches(&"x".repeat(200)).count(),
         text.matches(&"x".repeat(60)).count()
     );
+}
+
+#[test]
+fn requests_alone_show_who_consumes_a_topic() {
+    let reader = || {
+        Reader::new().file(kraft_testing::files::in_repository(
+            "captures/verdicts/only-requests.pcap.zst",
+        ))
+    };
+    let whole = reader().report().expect("it is a capture");
+    let mut consumers = column(&whole.tables["consumers"], "client");
+    consumers.sort();
+    assert_eq!(consumers, ["billing", "funnel"]);
+    assert_eq!(column(&whole.tables["consumers"], "received"), ["", ""]);
+
+    let narrowing = Narrowing {
+        topics: vec!["clicks".into()],
+        ..Narrowing::default()
+    };
+    let narrowed = reader().narrowed_report(&narrowing).expect("the topic exists");
+    let mut clients = column(&narrowed.tables["clients"], "client");
+    clients.sort();
+    assert_eq!(clients, ["funnel", "rdkafka"]);
 }

@@ -567,7 +567,7 @@ fn topics_and_clients_count_produced_and_consumed_records() {
         &topics,
         &[
             "Produced/s",
-            "Bytes sent/s",
+            "Bytes in/s",
             "Consumed/s",
             "Produce to fetch",
             "Max produce to fetch",

@@ -26,7 +26,8 @@ fn proof(entry: &Entry) -> String {
     let mut lines = String::new();
     for item in &entry.proof {
         let arrow = if item.is_from_client == Some(true) { "->" } else { "<-" };
-        lines += &format!("{} {} {arrow} {} {}\n", item.frame, item.client, item.server, item.text);
+        let [client, server] = [&item.client, &item.server].map(|party| party.as_deref().unwrap_or("?"));
+        lines += &format!("{} {client} {arrow} {server} {}\n", item.frame, item.text);
     }
     lines
 }

@@ -181,13 +181,8 @@ impl FetchConfig {
         }
     }
 
-    /// Whether the request only lists the partitions that have changed in its fetch session (KIP-227).
-    pub(crate) const fn is_incremental(&self) -> bool {
-        self.session_epoch > 0
-    }
-
     /// Whether the fetch session has had requests between the `previous` one and this one (KIP-227).
-    pub(crate) fn skips_epoch_after(&self, previous: FetchConfig) -> bool {
+    pub fn skips_epoch_after(&self, previous: FetchConfig) -> bool {
         self.session_epoch.saturating_sub(previous.session_epoch.max(0)) > 1
     }
 }

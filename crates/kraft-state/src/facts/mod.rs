@@ -40,7 +40,7 @@ pub use registration::{
 };
 pub use replicas::NO_LEADER;
 pub use sasl::SaslStep;
-pub use traffic::{CountedError, MessageTraffic, ProducedRecords, TopicTraffic, TopicUse};
+pub use traffic::{BatchCodecs, CountedError, MessageTraffic, ProducedRecords, TopicTraffic, TopicUse};
 pub use versions::{ApiVersions, Release};
 
 pub(crate) use client::{intern_client_id, is_node_client_id, is_replica_fetcher};

@@ -54,6 +54,39 @@ impl ProducedRecords {
     }
 }
 
+/// The numbers of produced batches by their codec. A library may leave small batches uncompressed.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct BatchCodecs([u32; BatchCodecs::CODECS.len()]);
+
+impl BatchCodecs {
+    const CODECS: [Option<Codec>; 5] = [
+        None,
+        Some(Codec::Gzip),
+        Some(Codec::Snappy),
+        Some(Codec::Lz4),
+        Some(Codec::Zstd),
+    ];
+
+    fn of_batch(codec: Option<Codec>) -> BatchCodecs {
+        BatchCodecs(Self::CODECS.map(|known| u32::from(known == codec)))
+    }
+
+    /// Adds the batches of other messages.
+    pub fn add(&mut self, other: BatchCodecs) {
+        for (count, more) in self.0.iter_mut().zip(other.0) {
+            *count = count.saturating_add(more);
+        }
+    }
+
+    /// Each codec that is used, with its number of batches. `None` stands for no compression.
+    pub fn counts(self) -> impl Iterator<Item = (Option<Codec>, u64)> {
+        Self::CODECS
+            .into_iter()
+            .zip(self.0.map(u64::from))
+            .filter(|(_, count)| *count > 0)
+    }
+}
+
 /// The records and errors that one message carries for one topic.
 #[derive(Clone, Debug)]
 pub struct TopicTraffic {
@@ -73,8 +106,8 @@ pub struct TopicTraffic {
     pub errors: u32,
     /// The effect of a Produce request or response on the number of produced records.
     pub produced: ProducedRecords,
-    /// For a Produce request: the codec of a batch, if any is compressed.
-    pub codec: Option<Codec>,
+    /// For a Produce request: the batches whose header was captured.
+    pub codecs: BatchCodecs,
     /// The CRCs of the record batches.
     pub batch_checksums: SmallVec<[u32; 4]>,
 }
@@ -135,10 +168,7 @@ impl MessageTraffic {
         let mut traffic = MessageTraffic::default();
         if message.id == FETCH_REQUEST.id {
             traffic.fetch_config = FetchConfig::read(*view);
-            // The responses to incremental requests name the topics of their session.
-            if traffic.fetch_config.is_some_and(|config| !config.is_incremental()) {
-                traffic.named_topics = requested_topics(view, names);
-            }
+            traffic.named_topics = requested_topics(view, names);
             return traffic;
         }
         traffic.group = GroupRequest::read(*view).map(|request| names.intern(NameKind::Group, request.group));
@@ -275,7 +305,7 @@ impl TopicTraffic {
             bytes: 0,
             partitions: partitions.len(),
             errors: 0,
-            codec: None,
+            codecs: BatchCodecs::default(),
             batch_checksums: SmallVec::new(),
         };
         for partition in partitions {
@@ -287,8 +317,10 @@ impl TopicTraffic {
                 traffic.produced.completed += u64::from(answered);
             }
             traffic.bytes = traffic.bytes.saturating_add(partition.size);
-            if usage == TopicUse::Produce && traffic.codec.is_none() {
-                traffic.codec = partition.first_batch().and_then(|batch| batch.codec_of_any_format());
+            if usage == TopicUse::Produce {
+                if let Some(batch) = partition.first_batch() {
+                    traffic.codecs.add(BatchCodecs::of_batch(batch.codec_of_any_format()));
+                }
             }
             let records = match usage {
                 TopicUse::Produce => partition.record_count(),

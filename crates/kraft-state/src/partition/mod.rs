@@ -41,6 +41,8 @@ pub struct PartitionState {
     pub appends: Appends,
     /// The partitions that each client consumes.
     pub consumed: ConsumedPartitions,
+    /// The topics that each consumer has asked for on a connection without a captured response.
+    pub unanswered_fetches: Cache<(ClientKey, Name), (), MAX_PAIRS>,
     /// The partitions that each client produces to.
     pub produced: ProducedPartitions,
     /// The delivery counts of consumers, followers and share groups. They are only kept for a report.

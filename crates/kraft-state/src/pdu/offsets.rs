@@ -19,6 +19,7 @@ impl DecodedPdu<'_> {
         self.record_fetch_config(body, state);
 
         if let Some(request) = body.view.cast::<FetchRequest>() {
+            self.record_unanswered_fetch(state);
             update_latency::on_follower_fetch(self.partitions, self.pdu.connection, self.pdu.frame.time, state);
             self.record_fetch_offsets(request, pending, state);
         } else if id == FETCH_RESPONSE.id {
@@ -71,6 +72,22 @@ impl DecodedPdu<'_> {
             pending.fetch_offsets = changes.collect();
         } else {
             connection.fetch.apply_offsets(changes);
+        }
+    }
+
+    /// Only requests show what a client consumes, if the capture has no responses.
+    fn record_unanswered_fetch(&self, state: &mut State) {
+        let connection = state.connection(self.pdu.connection);
+        if connection.exchanges.has_seen_response() || connection.fetch.config.replica_id.is_some() {
+            return;
+        }
+        let client = self.client(connection);
+        for target in self
+            .partitions
+            .iter()
+            .filter_map(|partition| partition.target(&state.names))
+        {
+            state.partitions.unanswered_fetches.insert((client, target.topic), ());
         }
     }
 

@@ -17,11 +17,13 @@ use crate::{State, Transition};
 
 /// The maximum number of changes that are stored.
 pub const MAX_CLUSTER_CHANGES: usize = 2_000;
+/// The maximum number of folded changes that are stored.
+const MAX_FOLDED: usize = 10_000;
 /// The maximum number of subjects whose latest value is stored.
 const MAX_SUBJECTS: usize = 5_000;
 /// The maximum number of bursts that are followed at one time.
 const MAX_BURSTS: usize = 100;
-/// The number of changes of one kind at one time that are listed. Further ones are only counted.
+/// The number of changes of one kind at one time that are listed. Further ones are folded into the last.
 pub const MAX_LISTED: u32 = 20;
 /// Like [`MAX_LISTED`], for changes of partitions. The restart of a broker changes thousands.
 const MAX_LISTED_PARTITIONS: u32 = 3;
@@ -75,8 +77,7 @@ pub struct RecordedChange {
 /// The latest change of a subject.
 #[derive(Clone, Copy, Debug)]
 struct LatestValue {
-    /// The entry of the change; `None` if it was only counted.
-    id: Option<ClusterChangeId>,
+    id: ClusterChangeId,
     author: Option<Author>,
     time: Timestamp,
     /// The [`fingerprint`] of the value.
@@ -116,6 +117,8 @@ struct Burst {
 pub struct ClusterChanges {
     /// The timeline has the same limit, and reports the changes that it omits.
     all: BoundedMap<ClusterChangeId, RecordedChange, MAX_CLUSTER_CHANGES>,
+    /// The changes that are counted in [`RecordedChange::similar`], each with its message.
+    folded: BoundedMap<ClusterChangeId, (RecordedChange, PduRef), MAX_FOLDED>,
     latest: Cache<ChangeSubject, LatestValue, MAX_SUBJECTS>,
     bursts: Cache<BurstKey, Burst, MAX_BURSTS>,
     next_id: u32,
@@ -134,13 +137,25 @@ impl ClusterChanges {
 
     /// The change with this id, or `None` if it was evicted.
     pub fn get(&self, id: ClusterChangeId) -> Option<&RecordedChange> {
-        self.all.get(&id)
+        self.all.get(&id).or_else(|| Some(&self.folded.get(&id)?.0))
     }
 
-    /// Stores a change and returns its id. If its burst already has the maximum number of listed changes, only
-    /// increments `similar` of the last listed change, and returns `None`.
-    fn add(&mut self, change: ClusterChange, author: Option<Author>, now: Timestamp) -> Option<ClusterChangeId> {
+    /// The changes that are only counted in the whole timeline, each with the message that shows it.
+    pub fn folded(&self) -> impl Iterator<Item = (ClusterChangeId, PduRef)> {
+        self.folded.iter().map(|(id, (_, at))| (id, *at))
+    }
+
+    /// The number of folded changes that were evicted.
+    pub fn evicted_folded(&self) -> u64 {
+        self.folded.evictions()
+    }
+
+    /// Stores a change and returns its id. If its burst already has the maximum number of listed changes, it is
+    /// folded into the last of those.
+    fn add(&mut self, change: ClusterChange, author: Option<Author>, at: PduRef) -> ClusterChangeId {
+        let now = at.time;
         let id = ClusterChangeId(self.next_id);
+        self.next_id = self.next_id.wrapping_add(1);
         let new_burst = Burst {
             began: now,
             listed: 0,
@@ -157,36 +172,37 @@ impl ClusterChanges {
         } else {
             MAX_LISTED
         };
-        if burst.listed >= max_listed {
-            if let Some(last) = self.all.peek_mut(&burst.last) {
-                last.similar = last.similar.saturating_add(1);
-            }
-            return None;
-        }
-
-        burst.listed += 1;
-        burst.last = id;
-        self.next_id = self.next_id.wrapping_add(1);
         let recorded = RecordedChange {
             change,
             author,
             similar: 0,
         };
-        self.all.insert(id, recorded);
-        Some(id)
+        if burst.listed < max_listed {
+            burst.listed += 1;
+            burst.last = id;
+            self.all.insert(id, recorded);
+        } else {
+            if let Some(last) = self.all.peek_mut(&burst.last) {
+                last.similar = last.similar.saturating_add(1);
+            }
+            self.folded.insert(id, (recorded, at));
+        }
+        id
     }
 
     /// Adds the author of a change that was first seen without it, or with a part of it.
     fn add_author(&mut self, id: ClusterChangeId, author: Author) {
-        if let Some(recorded) = self.all.peek_mut(&id) {
+        let folded = self.folded.peek_mut(&id).map(|(recorded, _)| recorded);
+        if let Some(recorded) = self.all.peek_mut(&id).or(folded) {
             recorded.author = Some(recorded.author.map_or(author, |known| known.or(author)));
         }
     }
 
     /// Removes the latest change of a subject, because it has turned out not to be an administrative change.
     pub(crate) fn withdraw(&mut self, subject: ChangeSubject) {
-        if let Some(id) = self.latest.remove(&subject).and_then(|latest| latest.id) {
-            self.all.remove(&id);
+        if let Some(latest) = self.latest.remove(&subject) {
+            self.all.remove(&latest.id);
+            self.folded.remove(&latest.id);
         }
     }
 }
@@ -206,8 +222,8 @@ impl State {
         let value = fingerprint(&change.value);
         let latest = self.timeline.cluster_changes.latest.get(&subject).copied();
         if let Some(same) = latest.filter(|latest| latest.is_shown_by(&change.value, author, at.time)) {
-            if let (Some(id), Some(author)) = (same.id, author) {
-                self.timeline.cluster_changes.add_author(id, author);
+            if let Some(author) = author {
+                self.timeline.cluster_changes.add_author(same.id, author);
             }
             return;
         }
@@ -215,7 +231,7 @@ impl State {
         // A request that appends to a list or subtracts from it does not show the resulting value, so such an edit
         // cannot be recognized as a revert.
         let is_edit = change.value == ChangeValue::Edited;
-        let id = self.timeline.cluster_changes.add(change, author, at.time);
+        let id = self.timeline.cluster_changes.add(change, author, at);
         let previous = latest.map(|latest| latest.value);
         let new_value = LatestValue {
             id,
@@ -226,7 +242,9 @@ impl State {
         };
         self.timeline.cluster_changes.latest.insert(subject, new_value);
 
-        let Some(id) = id else { return };
+        if self.timeline.cluster_changes.all.get(&id).is_none() {
+            return;
+        }
         self.timeline.changes.record(at.pdu, Change::Cluster(id));
         if !is_edit && previous != Some(value) && latest.is_some_and(|latest| latest.previous == Some(value)) {
             self.transitions.push(Transition::Reverted(subject));

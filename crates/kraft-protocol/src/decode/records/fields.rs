@@ -33,7 +33,8 @@ pub(crate) const COMPRESSED_RECORDS: FieldId = BATCHES.id_of("RecordBatch.Compre
 pub(super) const REST: FieldId = BATCHES.id_of("RecordBatch.Rest");
 
 /// A record in a batch.
-pub(super) const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
+/// One record of a batch.
+pub const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
 pub(super) const RECORD_LENGTH: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Length");
 pub(super) const RECORD_ATTRIBUTES: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Attributes");
 pub(super) const TIMESTAMP_DELTA: FieldId = BATCHES.id_of("RecordBatch.Records.Record.TimestampDelta");
@@ -57,7 +58,8 @@ pub(super) const RECORD_HEADER_KEY: FieldId = BATCHES.id_of("RecordBatch.Records
 pub const RECORD_HEADER_VALUE: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader.Value");
 
 /// An entry of a message set (magic 0 or 1).
-pub(super) const SET_ENTRY: FieldId = MESSAGE_SETS.id_of("RecordSet");
+/// One message in format 0 or 1.
+pub const SET_ENTRY: FieldId = MESSAGE_SETS.id_of("RecordSet");
 pub(super) const SET_OFFSET: FieldId = MESSAGE_SETS.id_of("RecordSet.Offset");
 pub(super) const SET_SIZE: FieldId = MESSAGE_SETS.id_of("RecordSet.MessageSize");
 pub(super) const SET_CRC: FieldId = MESSAGE_SETS.id_of("RecordSet.Crc");

@@ -248,8 +248,7 @@ pub(super) fn take_record<'a>(records: &mut &'a [u8]) -> Option<(RecordDeltas, R
 /// The records of a compressed batch, for measuring its compression ratio later, or not at all.
 #[derive(Clone, Debug)]
 pub struct CompressedBatch {
-    /// The codec that the batch declares.
-    pub codec: Codec,
+    codec: Codec,
     records: Rc<[u8]>,
 }
 

@@ -35,10 +35,9 @@ pub(super) use self::decoder::BatchDecoder;
 pub use self::decoder::BatchOrigin;
 pub(crate) use self::fields::{BASE_OFFSET, COMPRESSED_RECORDS, CONTROL_TYPE, METADATA_TYPE, SET_RECORD_OFFSET};
 pub use self::fields::{
-    DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET_DELTA, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_OFFSET,
-    RECORD_TIMESTAMP, RECORD_VALUE, SET_KEY,
+    DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET_DELTA, RECORD, RECORD_BATCH, RECORD_HEADER_VALUE, RECORD_KEY,
+    RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_ENTRY, SET_KEY, SET_VALUE,
 };
-pub use self::fields::{RECORD_BATCH, SET_VALUE};
 pub use self::header::{BatchHeader, CompressedBatch, batch_checksums, batch_headers, has_wrong_checksum};
 pub use self::layout::{batch_size, may_start_batch};
 pub(super) use self::offsets::RecordOffsets;
