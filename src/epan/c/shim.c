@@ -361,6 +361,22 @@ paint_frame(void (*paint)(kraft_pdu *), tvbuff_t *tvb, packet_info *pinfo, proto
     kraft_rethrow();
 }
 
+/*
+ * From 4.4 on, a new frame counts as displayed. tshark never corrects that, and so does not save it when a displayed
+ * frame depends on it. This gives the frames of Kafka connections the initial value of earlier versions.
+ */
+static void
+allow_saving_as_dependency(packet_info *pinfo, const proto_tree *tree)
+{
+    conversation_t *conversation;
+
+    if (!tree || PINFO_FD_VISITED(pinfo) || !pinfo->fd->passed_dfilter || !kraft_is_tshark() || !kraft_has_later_passes())
+        return;
+    conversation = find_conversation_pinfo(pinfo, 0);
+    if (conversation && conversation_get_proto_data(conversation, proto_kraft))
+        pinfo->fd->passed_dfilter = 0;
+}
+
 /* The postdissector. connections.c explains why there is one, and when it is enabled. */
 int
 kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
@@ -380,6 +396,7 @@ kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, voi
     }
     if (!PINFO_FD_VISITED(pinfo))
         kraft_on_frame(kraft_frame_time_of(pinfo));
+    allow_saving_as_dependency(pinfo, tree);
     has_findings = kraft_has_findings(frame);
     if (has_findings || kraft_has_failure(frame))
         kraft_tap_frame(pinfo);
