@@ -14,6 +14,9 @@ use kraft_testing::tls_twin::{TlsTwin, TwinOptions};
 use super::report::{of_both_hosts, read};
 use crate::harness::tshark::tshark;
 
+/// A port without a dissector. In Wireshark 4.2, that of port 40000 (SAP NI) takes any connection that begins with four bytes.
+const CLIENT_PORT: u16 = 40_100;
+
 /// Adds a connection to an unlisted port with these segments, and responses with the ids up to `requests`.
 fn send(writer: &mut CaptureWriter, client: u16, segments: &[&[u8]], requests: i32) {
     let mut connection = writer.open(client, 7777);
@@ -39,7 +42,7 @@ fn a_first_request_is_read_wherever_it_is_split() {
     ];
     for (name, segments) in cases {
         let mut writer = CaptureWriter::new();
-        send(&mut writer, 40_000, &segments, 2);
+        send(&mut writer, CLIENT_PORT, &segments, 2);
         let capture = writer.finish();
         let twin = TlsTwin::of(&frames_in(&capture), TwinOptions::default());
         let keys = format!(
@@ -65,7 +68,7 @@ fn a_first_request_is_read_wherever_it_is_split() {
 fn the_plugin_says_that_it_has_missed_a_long_first_request_to_an_unknown_server() {
     let [long, short] = [(1, 5000), (2, 10)].map(|(id, bytes)| produce::request(9, id, "web", bytes));
     let mut writer = CaptureWriter::new();
-    for client in [40_000, 40_001] {
+    for client in [CLIENT_PORT, CLIENT_PORT + 1] {
         send(
             &mut writer,
             client,
@@ -135,9 +138,7 @@ fn a_rejected_certificate_is_reported_on_any_port_with_and_without_keys() {
                         .ends_with(&format!(":{port} rejects the certificate of 10.82.0.12")),
                     "{report}"
                 );
-                // On a port of Wireshark's TLS dissector, the plugin may give the cause without a count.
-                let is_uncounted = port == 443 && entries[0].cause.is_none();
-                assert!(is_uncounted || entries[0].text.contains("failed 11 times"), "{report}");
+                assert!(entries[0].text.contains("failed 11 times"), "{report}");
             }
         }
     }

@@ -7,6 +7,15 @@
 
 #include "ffi.h"
 
+#if KRAFT_WIRESHARK == 402
+/*
+ * Wireshark 4.2 installs dfilter.h without dfilter-loc.h, which that includes (Debian bug 1068410). plugin_if.h leads to
+ * it, but needs only one of its types.
+ */
+#define DFILTER_H
+typedef struct epan_dfilter dfilter_t;
+#endif
+
 #if KRAFT_WIRESHARK > 406
 #include <uiqt/plugin_if.h>
 #else
@@ -144,6 +153,7 @@ void kraft_clear_fragments(void);
 /* tls.c: finds out why TLS handshakes fail */
 void kraft_register_tls(void);
 gboolean kraft_reads_tls_records(packet_info *pinfo);
+gboolean kraft_is_port_of_tls_dissector(guint16 port);
 void kraft_start_reading_tls_records(packet_info *pinfo);
 void kraft_claim_tls_ports(void);
 int kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const kraft_caller *caller,

@@ -393,7 +393,9 @@ kraft_reclaim_conversation(packet_info *pinfo, guint16 source_port, guint16 dest
 
     if (!hint.implied_port || is_chosen(source_port) || is_chosen(destination_port))
         return;
-    if (is_default_port(source_port) || is_default_port(destination_port) || has_other_dissector(hint.implied_port))
+    if (is_default_port(source_port) || is_default_port(destination_port))
+        return;
+    if (has_other_dissector(hint.implied_port) && !kraft_is_port_of_tls_dissector(hint.implied_port))
         return;
     if (!conversation)
         conversation = conversation_new(pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP, source_port, destination_port, 0);

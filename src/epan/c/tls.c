@@ -47,6 +47,13 @@ kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, c
     return call_dissector_only(records_handle, tvb, pinfo, tree, caller->tcp);
 }
 
+/* Whether Wireshark reads a port as TLS, such as 443. The TLS dissector still gets the records that are read here. */
+gboolean
+kraft_is_port_of_tls_dissector(guint16 port)
+{
+    return dissector_get_uint_handle(find_dissector_table("tcp.port"), port) == tls_handle;
+}
+
 /* Whether the records of this connection are read, as they are on each port of Kafka. */
 gboolean
 kraft_reads_tls_records(packet_info *pinfo)
