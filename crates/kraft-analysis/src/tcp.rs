@@ -266,7 +266,7 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
     // If the other NAT leg has just been demoted to a copy, this segment was already processed on that leg.
     let is_duplicate = stream.is_copy() || tracked.demoted.is_some();
     // Without the TCP handshake, the first request may come before the original address of its server is known.
-    if let Some(sidecar) = stream.sidecar.filter(|_| state.connection(id).copy.sidecar.is_none()) {
+    if let (Some(sidecar), None) = (stream.sidecar, state.connection(id).copy.sidecar) {
         state.connection_mut(id).endpoints = stream.addresses.map(|address| state.names.endpoint(address));
         state.connection_mut(id).copy.sidecar = Some(state.names.endpoint(sidecar));
     }

@@ -9,6 +9,7 @@ use super::component::{Component, ComponentKind, Status};
 use super::finding::FindingOrigin;
 use super::group::EntryGroup;
 use super::problems::JudgedEpisode;
+use super::rule::Blame;
 use super::sentence::{Argument, Certainty};
 
 /// The address and the node at which a problem shows, as far as they are known.
@@ -136,7 +137,9 @@ impl Links {
             self.depends_on.extend(server);
         }
         let is_delayed_request = problem.episode.failure.is_slowness() || problem.is_waiting_client();
-        if is_delayed_request {
+        // A retry may do damage because its first attempt was delayed.
+        let follows_delay = problem.is_damage() && problem.episode.failure.symptom.blame == Blame::Consequence;
+        if is_delayed_request || follows_delay {
             self.depends_on.insert(Entity::Brokers);
         }
         // That one application cannot reach a server says nothing about the brokers.

@@ -251,7 +251,7 @@ impl EvidenceLog {
         };
         let occurrences = problem.described().occurrences;
         let is_occurrence = [origin.location.at, occurrences.first, occurrences.last].contains(&place.at);
-        let server = origin.attributes.server.filter(|_| !is_evicted);
+        let server = if is_evicted { None } else { origin.attributes.server };
         EvidenceItem {
             time: place.at.time,
             frame: place.at.frame,

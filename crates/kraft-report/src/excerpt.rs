@@ -10,7 +10,7 @@ use crate::cell::{Cell, Cells, ColumnType};
 use crate::events::EVENTS_TABLE;
 use crate::rows::{TableSection, json_key};
 
-/// The part of a section that the text shows.
+/// The part of a section that people see.
 pub(crate) struct Excerpt {
     section: &'static str,
     /// The column whose highest number comes first. Without one, the rows stay in the order of the capture.
@@ -179,7 +179,7 @@ impl Excerpt {
         self.main.iter().chain(self.further).chain(self.verbose).copied()
     }
 
-    /// The rows in the order of the text. Those with an unknown number come last.
+    /// The rows in the order in which they are shown. Those with an unknown number come last.
     pub(crate) fn sorted<'a>(&self, rows: &'a [Cells]) -> Vec<&'a Cells> {
         let mut rows = Vec::from_iter(rows);
         if let Some(key) = self.sorted_by.map(json_key) {

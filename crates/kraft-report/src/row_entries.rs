@@ -49,12 +49,12 @@ pub(crate) enum RowOwner {
     /// The address of a server.
     Server(Endpoint),
     /// A broker as the follower in a partition.
-    Follower(i32, TopicPartition),
+    Follower(NodeId, TopicPartition),
     Client(ClientKey),
     /// An error code that a client gets.
     Error(ClientKey, i64),
-    /// An error code that a broker or a controller gets, by its `node.id`.
-    NodeError(i32, i64),
+    /// An error code that a broker or a controller gets.
+    NodeError(NodeId, i64),
     /// A client as the producer of a topic.
     Producer(ClientKey, Name),
     /// A client as the consumer of a topic.
@@ -120,8 +120,8 @@ fn owners(problem: &JudgedEpisode, state: &State) -> SmallVec<[RowOwner; 8]> {
     let mut owners = SmallVec::new();
     for node in nodes_of(problem, state) {
         owners.push(RowOwner::Broker(node));
-        owners.extend(error_codes(problem).map(|code| RowOwner::NodeError(node.id, code)));
-        owners.extend(target.map(|target| RowOwner::Follower(node.id, target)));
+        owners.extend(error_codes(problem).map(|code| RowOwner::NodeError(node, code)));
+        owners.extend(target.map(|target| RowOwner::Follower(node, target)));
         // A controller has no other row.
         if problem.component.kind() == ComponentKind::Quorum || !state.may_be_broker(node) {
             owners.push(RowOwner::Node(node));

@@ -12,7 +12,7 @@ use kraft_protocol::schema::messages::{FETCH_REQUEST, OFFSET_FETCH_REQUEST, PROD
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, PduId, TimeDelta, Timestamp};
 use kraft_state::facts::group::is_member_api;
 use kraft_state::facts::{ClientKey, MessageTraffic, PartitionEntry, ProducedRecords, TopicUse};
-use kraft_state::{Change, ProcessId, QuorumNodeId, RequestAppends, Requester, State, Timing};
+use kraft_state::{Change, NodeId, ProcessId, QuorumNodeId, RequestAppends, Requester, State, Timing};
 
 /// The data about a PDU that taps need.
 #[derive(Clone, Debug)]
@@ -135,10 +135,13 @@ impl TappedPdu {
     }
 
     /// The `node.id` of the broker or quorum node that sends the request. Returns `None` for other clients.
-    pub(crate) fn node_id(&self, state: &State) -> Option<i32> {
+    pub(crate) fn node_id(&self, state: &State) -> Option<NodeId> {
         match self.requester(state)? {
-            Requester::Broker(process) => Some(state.cluster.brokers.process(process)?.node.id),
-            Requester::Node(node) => Some(state.cluster.quorum_nodes.get(node)?.node),
+            Requester::Broker(process) => Some(state.cluster.brokers.process(process)?.node),
+            Requester::Node(node) => {
+                let node = state.cluster.quorum_nodes.get(node)?;
+                Some(state.node_in(node.cluster, node.node))
+            }
         }
     }
 

@@ -1,10 +1,10 @@
 //! Moves what is known about a topic id to its name, once it has one.
 //!
 //! Until then, a placeholder stands for the topic. A response, the metadata log or an inference gives the name to the
-//! [`NameTable`], and from then on, messages with that id are read as if they had the name.
+//! name table, and from then on, messages with that id are read as if they had the name.
 
 use kraft_protocol::bytes::StructView;
-use kraft_protocol::util::{NameKind, NameTable, PduId};
+use kraft_protocol::util::{ConnectionId, NameKind, PduId};
 use kraft_protocol::views::{TopicNamingResponse, View};
 
 use super::partition::producer_account::ProducerAccount;
@@ -19,15 +19,25 @@ const PROMPT_MERGES: u32 = 1000;
 /// The number of PDUs that allow one further merge.
 const PDUS_PER_MERGE: u32 = 1000;
 
-/// Records the names that a message gives to topic ids, if it has any.
-pub(crate) fn record_topic_names(message: StructView, pdu: PduId, names: &mut NameTable) {
+/// Records the names that a message gives to topic ids, if it has any. A topic with a new id was deleted and created again
+/// (KIP-516).
+pub(crate) fn record_topic_names(message: StructView, pdu: PduId, connection: ConnectionId, state: &mut State) {
     let Some(response) = message.cast::<TopicNamingResponse>() else {
         return;
     };
     for topic in response.topics() {
-        if let (Some(name), Some(id)) = (topic.name(), topic.topic_id()) {
-            let topic = names.intern(NameKind::Topic, name);
-            names.record_topic_name(id, topic, pdu);
+        let (Some(name), Some(id)) = (topic.name(), topic.topic_id()) else {
+            continue;
+        };
+        let topic = state.names.intern(NameKind::Topic, name);
+        if id == [0; 16] {
+            continue;
+        }
+        state.names.record_topic_name(id, topic, pdu);
+
+        let current = state.partitions.current_topic_ids.get_or_insert_with(topic, || id);
+        if std::mem::replace(current, id) != id {
+            state.cluster_view_mut(connection).topic_deleted_at = state.now;
         }
     }
 }

@@ -8,8 +8,8 @@ use kraft_protocol::schema;
 use kraft_protocol::schema::error_codes::ErrorCode;
 use kraft_protocol::schema::messages::ENVELOPE_REQUEST;
 use kraft_protocol::util::{Endpoint, Name, NameKind};
-use kraft_state::State;
 use kraft_state::facts::{ClientKey, CountedError, TopicPartition};
+use kraft_state::{NodeId, State};
 
 use super::counters::Period;
 use super::table::Table;
@@ -63,8 +63,8 @@ impl ErrorRowKey {
 #[derive(Clone, Copy, Debug)]
 struct ErrorRow {
     key: ErrorRowKey,
-    /// The `node.id` of the client, if it is a broker or a controller that sends its own request.
-    node: Option<i32>,
+    /// The client, if it is a broker or a controller that sends its own request.
+    node: Option<NodeId>,
     /// The partition index, if it is always the same one.
     partition: Option<i32>,
     /// The error message in the last response that had one.

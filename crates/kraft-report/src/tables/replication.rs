@@ -68,7 +68,7 @@ impl ReaderPosition {
 /// A follower and a leader, with the partition that has an entry in the report, or else the largest lag.
 #[derive(Clone, Copy)]
 struct FollowerRow {
-    follower: i32,
+    follower: NodeId,
     target: TopicPartition,
     position: ReaderPosition,
 }
@@ -77,7 +77,7 @@ impl Row for FollowerRow {
     const NAME: &'static str = "replication";
     const TITLE: &'static str = "Replication";
     const COLUMNS: &'static [Column<FollowerRow>] = &[
-        integer("Follower", |row, _| to_integer(row.follower)),
+        integer("Follower", |row, _| to_integer(row.follower.id)),
         status(),
         report_section(),
         named("Leader", |row, _| Some(row.position.server.into())),
@@ -88,7 +88,7 @@ impl Row for FollowerRow {
         timestamp("Last fetch", |row| Some(row.position.fetched_at)),
         problem(),
         text("Filter", |row, _, out| {
-            out.text += &filter::of_replica(row.follower);
+            out.text += &filter::of_replica(row.follower.id);
         }),
     ];
 
@@ -127,7 +127,7 @@ impl Table for ReplicationTable {
         let state = context.state;
         let mut rows = BTreeMap::new();
         for ((reader, target), account) in state.partitions.reader_accounts.iter() {
-            let ReaderId::Replica(NodeId { id: follower, .. }) = reader else {
+            let ReaderId::Replica(follower) = reader else {
                 continue;
             };
             let Some(position) = ReaderPosition::of((reader, target), account, state) else {

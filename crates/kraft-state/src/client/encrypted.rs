@@ -47,7 +47,6 @@ pub struct SuspectName {
 pub struct FailedLookup {
     /// The time of the first failure.
     pub first: Timestamp,
-
     /// The link to a Kafka client; `None` if the lookup has nothing to do with Kafka.
     pub suspect: Option<SuspectName>,
 }

@@ -42,7 +42,6 @@ pub struct HostFacts {
     pub controllers_since: Option<Timestamp>,
     /// The port of that server.
     pub(super) controller_port: Option<u16>,
-
     /// The frame that shows the last gap in a connection that a node may have opened.
     pub(crate) node_gap: Option<FrameRef>,
     /// The cluster of the servers that show no cluster id: the last one that another server has confirmed, or else the first

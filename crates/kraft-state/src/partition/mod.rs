@@ -55,6 +55,8 @@ pub struct PartitionState {
     pub log_ends: LogEnds,
     /// The acknowledged offsets of each partition, from all producers. They are only kept for a report.
     pub(crate) acknowledged: Cache<TopicPartition, AcknowledgedOffsets, MAX_ACKNOWLEDGED>,
+    /// The id of each topic in the last response that had one.
+    pub(crate) current_topic_ids: Cache<Name, [u8; 16], MAX_ACKNOWLEDGED>,
     /// The partitions whose log was truncated.
     pub truncations: Truncations,
     /// The replicas and the ISR of each partition.

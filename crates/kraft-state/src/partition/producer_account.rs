@@ -148,7 +148,7 @@ impl ProducerAccount {
             } else {
                 Outcome::Pending
             },
-            before: before.filter(|_| needs_new_offset),
+            before: if needs_new_offset { before } else { None },
         };
         let earlier = self.take_repeated(&batch, connections);
         while self.open.len() >= MAX_OPEN_BATCHES {

@@ -21,7 +21,7 @@ rules! {
     /// Fires when a producer resends a batch without a producer id, recognized by its record timestamps, although the
     /// first attempt reached the server and was not rejected before the append. REQUEST_TIMED_OUT and
     /// NOT_ENOUGH_REPLICAS_AFTER_APPEND come after it. This is harmless if consumers tolerate duplicates.
-    problem RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice";
+    problem RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice", consequence;
     /// Fires when a batch is rejected with a non-retriable error other than OUT_OF_ORDER_SEQUENCE_NUMBER or
     /// UNKNOWN_PRODUCER_ID, is not seen again, and the producer has later records for that partition acknowledged. The
     /// application may have handled the error, for example with a dead letter topic.

@@ -100,14 +100,14 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 }
 
 /// The text and the remedy for offsets that two brokers have assigned. If both act as the leader, the capture may not show
-/// whose records are lost.
+/// whose records are lost. Without topic ids, a topic that was created again elsewhere looks just like a stale leader.
 fn describe_reuse(
     target: TopicPartition,
     truncation: &Truncation,
     [first, second]: [Endpoint; 2],
 ) -> (Sentence, &'static str) {
     let text = say!(
-        "Partition {target} lost at least one acknowledged record: {first} had acknowledged offset {from}, and then {second} assigned offset {to}{acks}",
+        "Partition {target} has likely lost at least one acknowledged record: {first} had acknowledged offset {from}, and then {second} assigned offset {to}{acks}",
         target,
         first,
         from = measured(truncation.from - 1),
@@ -118,7 +118,7 @@ fn describe_reuse(
             .map(|client| say!(". {who} used acks=1", who = the_client(client)))
     );
     let remedy = if truncation.acks_1_client.is_some() {
-        "Use acks=all. With acks=1, even a clean leader change can lose the latest records"
+        "Unless the topic was deleted and created again, use acks=all. With acks=1, even a clean leader change can lose the latest records"
     } else {
         CHECK_DURABILITY
     };

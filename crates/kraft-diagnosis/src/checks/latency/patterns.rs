@@ -50,7 +50,11 @@ pub(super) fn assess(measured: &Measurements, found: &mut Vec<Assessment>) {
         if let (Some(commits), true) = (patterns.commits.as_deref(), commits_each(patterns)) {
             let seen = commits.responses;
             let has_backlog = commits.with_backlog >= seen.count / 4 * 3;
-            let held_up = waiting(client, &ROUND_TRIPS, commits.busy, seen, SATURATED / 2).filter(|_| has_backlog);
+            let held_up = if has_backlog {
+                waiting(client, &ROUND_TRIPS, commits.busy, seen, SATURATED / 2)
+            } else {
+                None
+            };
             found.extend(Assessment::new(
                 client,
                 seen,
@@ -61,7 +65,11 @@ pub(super) fn assess(measured: &Measurements, found: &mut Vec<Assessment>) {
         if let Some(storm) = metadata_storm(patterns) {
             let seen = storm.responses;
             let is_producer = patterns.produce.is_some();
-            let held_up = waiting(client, &ROUND_TRIPS, storm.total, seen, SATURATED / 2).filter(|_| is_producer);
+            let held_up = if is_producer {
+                waiting(client, &ROUND_TRIPS, storm.total, seen, SATURATED / 2)
+            } else {
+                None
+            };
             found.extend(Assessment::new(client, seen, Some(lookups(client, storm)), held_up));
         }
     }

@@ -120,17 +120,17 @@ fn a_slow_period_has_its_own_numbers() {
 fn an_offset_that_two_brokers_assign_is_a_loss() {
     expect![[r#"
         two-leaders-acknowledge: Problems
-          log_truncated, last seen: Partition cart.updated-0 lost at least one acknowledged record: 10.83.0.2:9092 had acknowledged offset 212, and then 10.83.0.3:9092 assigned offset 205. Client cart-updated-api used acks=1
+          log_truncated, last seen: Partition cart.updated-0 has likely lost at least one acknowledged record: 10.83.0.2:9092 had acknowledged offset 212, and then 10.83.0.3:9092 assigned offset 205. Client cart-updated-api used acks=1
           retriable_error, ongoing: Client media-updated-api (user app) cannot produce to partition media.updated-0: the request timed out on 10.83.0.2:9092
           slow_responses, ongoing: Requests to 10.83.0.2:9092 are slow: responses take up to 21.1 s (Produce from media-updated-api)
         offsets-busy-split: Problems
-          log_truncated, last seen: Partition orders-0 lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 119, and then 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
+          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 119, and then 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
         offsets-failover: Problems
-          log_truncated, last seen: Partition orders-0 lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 119, and then 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
+          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 119, and then 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
         offsets-far-back: Problems
-          log_truncated, last seen: Partition orders-0 lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 100, and then 10.0.0.3:9092 assigned offset 30. Client shop used acks=1
+          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 100, and then 10.0.0.3:9092 assigned offset 30. Client shop used acks=1
         offsets-stale-leader-second: Problems
-          log_truncated, last seen: Partition orders-0 lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 105, and then 10.0.0.3:9092 assigned offset 105. Client billing used acks=1
+          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 105, and then 10.0.0.3:9092 assigned offset 105. Client billing used acks=1
     "#]].assert_eq(&summary(&[
         "two-leaders-acknowledge",
         "offsets-busy-split",
@@ -226,4 +226,11 @@ fn the_first_start_of_a_later_cluster_excuses_nothing() {
     sequence = later(&sequence, gap);
     sequence.extend(healthy);
     assert_eq!(only_alarm(&report_of_frames(&sequence)).rule, "controller_unreachable");
+}
+
+#[test]
+fn duplicates_are_shown_with_the_outage_that_has_delayed_their_first_attempt() {
+    let report = report("retry-during-outage");
+    assert_eq!(only_alarm(&report).rule, "broker_hangs");
+    assert!(report.to_string().contains("retries without idempotence"), "{report}");
 }

@@ -1,6 +1,7 @@
 //! Tests `kraft_diagnosis::checks::delivery::truncation`.
 
 use kafka_protocol::messages::fetch_response::EpochEndOffset;
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 use kraft_diagnosis::Certainty;
 use kraft_testing::batches::{METADATA_TOPIC, batch, fetch_response, metadata_record, record};
@@ -8,6 +9,7 @@ use kraft_testing::consumer::Consumer;
 use kraft_testing::recordings::{only_alarm, report_of_recording};
 use kraft_testing::reports::report;
 use kraft_testing::scenario::{Address, CONTROLLER, CONTROLLER_2, HOST_2, Scenario};
+use kraft_testing::scenes::clients::orders;
 use kraft_testing::scenes::progress::{
     NOTHING, Produce, TOPIC_ID, fetch_as_follower, produce_to, records, report_isr, reported_rules, rules_after,
 };
@@ -63,6 +65,36 @@ fn a_new_leader_that_reuses_an_offset_has_lost_records() {
         NOTHING,
         "the first broker still has its records"
     );
+}
+
+#[test]
+fn a_topic_with_a_new_id_has_offsets_of_its_own() {
+    let rules = |second_id| {
+        let mut scenario = Scenario::new();
+        for (leader, id, offset) in [(CONTROLLER, TOPIC_ID, 100), (CONTROLLER_2, second_id, 30)] {
+            let topic = MetadataResponseTopic::default()
+                .with_name(Some(orders()))
+                .with_topic_id(id);
+            let response = MetadataResponse::default()
+                .with_cluster_id(Some("one".into()))
+                .with_topics(vec![topic]);
+            scenario.pause(2000);
+            let connection = scenario.connect_to(HOST_2, leader);
+            scenario.request(connection, 12, &MetadataRequest::default());
+            scenario.respond(connection, &response);
+            produce_to(
+                &mut scenario,
+                leader,
+                Produce {
+                    offset,
+                    ..Produce::default()
+                },
+            );
+        }
+        reported_rules(&scenario)
+    };
+    assert_eq!(rules(TOPIC_ID), ["log_truncated"]);
+    assert_eq!(rules(uuid::Uuid::from_u128(0xabcd)), NOTHING);
 }
 
 #[test]

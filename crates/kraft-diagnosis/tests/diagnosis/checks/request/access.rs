@@ -7,7 +7,7 @@ use kafka_protocol::messages::{
     FindCoordinatorRequest, FindCoordinatorResponse, SaslAuthenticateResponse,
 };
 use kraft_testing::consumer::billing;
-use kraft_testing::recordings::{cause_of, report_of_recording};
+use kraft_testing::recordings::{alarms, cause_of, report_of_recording};
 use kraft_testing::reports::{problem_rules, report, timeline};
 use kraft_testing::scenario::{ConnectionHandle, HOST_1, Scenario};
 use kraft_testing::scenes::broker::{REGISTRATION_VERSION, exchange_registration};
@@ -170,7 +170,12 @@ pub(super) const PAIRS: &[Pair] = &[
 
 #[test]
 fn a_follower_is_told_about_cluster_action() {
-    let cause = cause_of(&report_of_recording("acl-stops-replication").problems[0]);
+    let report = report_of_recording("acl-stops-replication");
+    assert_eq!(
+        Vec::from_iter(alarms(&report).map(|entry| &*entry.rule)),
+        ["access_denied", "retry_without_idempotence"]
+    );
+    let cause = cause_of(&report.problems[0]);
     let expected =
         "Follower broker-12-fetcher-0 cannot replicate: it is not authorized for ClusterAction on the cluster";
     assert!(cause.starts_with(expected), "{cause}");
