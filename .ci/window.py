@@ -28,6 +28,7 @@ TWO_BROKERS = "Two brokers have node.id 1: 127.0.0.1:19092 and 127.0.0.1:19094."
 CAPTURES = {
     "duplicate": "faults/problem-duplicate-id.pcap",
     "address": "faults/clients-wrong-address.pcap",
+    "old": "faults/problem-old-broker.pcap",
     "stuck": "faults/report-poison-pill.pcap",
     "formats": "healthy/payload-formats.pcap",
 }
@@ -169,10 +170,14 @@ class Window(unittest.TestCase):
         self.open("address.pcap", "-r", "address.pcap")
         self.assertIn("\nNote 1, ", self.copied("Problem 1 of 1, ongoing: localhost:9999 refuses connections from clients"))
         self.click("Next problem")
-        self.assertIn("\nProblem 1, ", self.copied("Note 1 of 2, ongoing: Brokers 1, 2 advertise the same address"))
-        self.click("Next problem", "Next problem", "Show packets")
+        self.assertIn("\nProblem 1, ", self.copied("Note 1 of 1, ongoing: Brokers 1, 2 advertise the same address"))
+        self.click("Next problem", "Show packets")
         self.assertIn("Brokers 1, 2 advertise", self.copied("Problem 1 of 1"), "a display filter hides nothing of the report")
         self.assertEqual(self.display_filter("address.pcap"), "frame.number in {8, 12, 17, 124}", "Metadata, then the resets")
+
+    def test_the_entry_before_the_first_is_the_last(self):
+        self.open("old.pcap", "-r", "old.pcap")
+        self.copied("Problem 1 of 1")
         self.click("Previous problem")
         self.copied("Note 2 of 2")
 

@@ -11,7 +11,7 @@ const CAPTURE: &str = "captures/records/coordinators.pcap";
 fn fetched(filter: &str, fields: &[&str]) -> Vec<String> {
     let file = tshark().readable_copy(Path::new(CAPTURE));
     let filter = format!("kraft.api_key == 1 and {filter}");
-    let mut arguments = vec!["-r", &file, "-Y", &filter, "-T", "fields", "-E", "occurrence=f"];
+    let mut arguments = vec!["-r", &file, "-Y", &filter, "-T", "fields"];
     for field in fields {
         arguments.extend(["-e", field]);
     }
@@ -24,10 +24,10 @@ fn a_filter_finds_an_offset_commit_in_replication() {
     let commits = |partition| {
         fetched(
             &format!("{filter} and kraft.topic_partition == \"{partition}\""),
-            &["kraft.offset_commit.offset"],
+            &["kraft.topic_partition", "kraft.offset_commit.offset"],
         )
     };
-    assert!(commits("letters-0").contains(&"3".to_owned()));
+    assert_eq!(commits("letters-0")[0], "__consumer_offsets-1,letters-0,letters-1\t3,2");
     assert_eq!(commits("letters-9"), [""; 0]);
 }
 

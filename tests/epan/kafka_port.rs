@@ -448,7 +448,22 @@ fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
     // In LeaveGroup, each member has its own error.
     let file = tshark().readable_copy(&in_repository("captures/kafka/all-4.4.pcap"));
     let count = |filter| frames(tshark(), &file, &["-Y", filter]).len();
-    assert!(count("kraft.member and kraft.error_code !== 0") > 0);
+    let codes = tshark().run(&[
+        "-r",
+        &file,
+        "-Ykraft.api_key == 13 and kraft.response and kraft.member",
+        "-Tfields",
+        "-ekraft.error_code",
+        "-ekraft.error",
+    ]);
+    expect_test::expect![[r#"
+        10144,103,70	10144,103,70
+        125,74,27184	125,74,27184
+        98,87,62	98,87,62
+        108,38,69	108,38,69
+        -27442,9,21	-27442,9,21
+    "#]]
+    .assert_eq(&codes);
     assert_eq!(count("kraft.error_code !== 0 and not kraft.error"), 0);
 }
 

@@ -1,5 +1,6 @@
 //! Tests messages whose version is newer than the schema. The tests of secrets also send each of their messages like that.
 
+use expect_test::expect;
 use kraft::{NotReadReason, Reader, Record, Verdict};
 use kraft_protocol::schema::messages::{FETCH_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST};
 use kraft_testing::capture_writer::{CaptureWriter, End};
@@ -63,7 +64,11 @@ fn records_keep_their_topics_and_offsets() {
     let frames = frames(bundled("codecs-kafka-4.4.pcap"));
     let expected = records_in(&pcap(&frames));
     let capture = VersionedCapture::new(frames);
-    for request in [&PRODUCE_REQUEST, &FETCH_REQUEST, &METADATA_REQUEST] {
+    for (request, verdict) in [
+        (&PRODUCE_REQUEST, Verdict::Warnings),
+        (&FETCH_REQUEST, Verdict::Incomplete),
+        (&METADATA_REQUEST, Verdict::Warnings),
+    ] {
         let raised = capture.raised(request.key, 1);
         let report = of_both_hosts("newer", &raised);
         assert_eq!(
@@ -75,7 +80,7 @@ fn records_keep_their_topics_and_offsets() {
             alarms(&report).all(|entry| entry.rule == "reads_uncommitted"),
             "{report}"
         );
-        assert_ne!(report.verdict, Verdict::Ok);
+        assert_eq!(report.verdict, verdict, "{report}");
 
         let mut records = records_in(&raised);
         let layout = records
@@ -88,9 +93,14 @@ fn records_keep_their_topics_and_offsets() {
         );
         // Nothing but the names of topics is learned from such Metadata, so the id of a broker may be unknown.
         if request.key == METADATA_REQUEST.key {
+            let mut without_broker = 0;
             for (record, original) in records.iter_mut().zip(&expected) {
-                record.broker = record.broker.or(original.broker);
+                if record.broker.is_none() {
+                    without_broker += 1;
+                    record.broker = original.broker;
+                }
             }
+            expect!["15 of 195"].assert_eq(&format!("{without_broker} of {}", records.len()));
         }
         assert!(records == expected, "{}", request.name());
     }

@@ -54,7 +54,9 @@ fn short_names_work_in_filters_columns_and_the_library() {
     let mut messages = kraft::messages(SHOP).expect("the capture is readable");
     let request = messages.find(|message| message.values("kraft.key").any(|key| key == "java-none-gone"));
     let request = request.expect("the tombstone is produced");
+    let topics = Vec::from_iter(request.values("kraft.topic").map(ToString::to_string));
     assert_eq!(request.values("kraft.topic").next().expect("it has topics"), topic);
+    expect_test::expect!["orders, payments"].assert_eq(&topics.join(", "));
     assert!(request.values("kraft.record.value_length").any(|length| length == -1));
 }
 
