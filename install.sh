@@ -112,7 +112,11 @@ warn_of_other_copies() {
 prefix() { if [[ $1 == Global ]]; then echo /usr/local; else echo "$HOME/.local"; fi; }
 
 # The package that owns a file. Its folder may be a link, such as /usr/local/bin to /usr/bin.
-owner_of() { package_of "$(realpath --canonicalize-missing -- "${1%/*}")/${1##*/}"; }
+owner_of() {
+    local folder=${1%/*}
+    if [[ -d $folder ]]; then folder=$(realpath "$folder"); fi
+    package_of "$folder/${1##*/}"
+}
 
 check_command_is_ours() {
     local name file package

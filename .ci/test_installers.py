@@ -1,29 +1,31 @@
-"""Tests the installers for Windows and macOS as users get them: test_installers.py ZIP TSHARK
+"""Tests the installers of the archives as users get them: test_installers.py [ZIP TSHARK]
 
-ZIP is the one for Windows. install.ps1 runs in PowerShell for Linux, and a script takes the place of tshark, except in one test: it uses
+Without arguments, it tests the one for Linux and macOS, as a normal user. .ci/matrix also runs that with a real tshark, and as root.
+With them, it tests the one in the ZIP for Windows.
+install.ps1 runs in PowerShell for Linux, and a script takes the place of tshark, except in one test: it uses
 TSHARK, which is the one for Windows, under wine. PowerShell for Linux has no registry, so a file takes the place of the user's PATH.
 """
 import fcntl
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
-import zipfile
 from pathlib import Path
 
-ZIP, TSHARK = (Path(path).resolve() for path in sys.argv[1:])
+ZIP, TSHARK = [Path(path).resolve() for path in sys.argv[1:]] or (None, None)
 ROOT = Path(__file__).parent.parent
 
 # Like tshark, it lists the plugin if it is there, and goes on if it cannot load it.
 FAKE = """#!/bin/sh
 case $* in
 --version) echo "TShark (Wireshark) $VERSION.7 (v$VERSION.7)." ;;
-'-G folders') printf 'Temp:\\t/tmp\\nPersonal configuration:\\t%s\\nPersonal Plugins:    \\t%s\\n' "$DATA" "$DATA/plugins/$VERSION" ;;
+'-G folders') printf 'Temp:\\t/tmp\\nPersonal configuration:\\t%s\\nPersonal Plugins:    \\t%s\\n' "$DATA" "$DATA/plugins/${FOLDER:-$VERSION}" ;;
 '-G plugins')
-    for plugin in "$DATA/plugins/$VERSION/epan/kraft."*; do
-        [ -n "$BROKEN" ] && echo "cannot load $plugin" >&2 || printf '%s \\t0.1.0\\tdissector\\t%s\\n' "${plugin##*/}" "$plugin"
+    for plugin in "$DATA/plugins/${FOLDER:-$VERSION}/epan/kraft."*; do
+        [ -n "$BROKEN" ] && echo "cannot load $plugin" >&2 || printf '%s \\t0.1.0\\tdissector\\t%s\\n' "${plugin##*/}" "${OTHER_COPY:-$plugin}"
     done ;;
 esac
 """
@@ -53,14 +55,16 @@ exit $LASTEXITCODE
 
 
 class Installer:
-    """The tests that both installers pass."""
+    """The tests that all installers pass."""
 
     def setUp(self):
         home = tempfile.TemporaryDirectory(prefix="Jörg Müller's (1) ")
         self.addCleanup(home.cleanup)
         self.home = Path(home.name)
-        with zipfile.ZipFile(self.zip()) as archive:
-            archive.extractall(self.home)
+        shutil.unpack_archive(self.archive(), self.home)
+        self.later = self.home / "wireshark-kraft/plugins/9.8" / self.name
+        self.later.parent.mkdir()
+        self.later.write_text("a plugin for a later Wireshark")
         self.data = self.home / "Anwendungs daten/Wireshark"
         self.plugin = self.data / "plugins/4.4/epan" / self.name
         self.profile = self.data / "profiles/KRaft"
@@ -106,8 +110,9 @@ class Installer:
         self.install(fails=True, VERSION="4.2")
         self.assertTrue(self.kraftshark.exists())
 
-    def test_removes_the_plugin_after_an_upgrade_of_wireshark(self):
+    def test_installs_and_removes_the_plugins_for_all_versions(self):
         self.install()
+        self.assertEqual((self.data / "plugins/9.8/epan" / self.name).read_text(), self.later.read_text())
         self.install(self.uninstall, VERSION="4.6")
         self.assertEqual(self.files(), [])
 
@@ -142,7 +147,7 @@ class Windows(Installer, unittest.TestCase):
         self.path.write_text("")
         self.environment = {"LOCALAPPDATA": str(self.user), "USER_PATH": str(self.path)}
 
-    def zip(self):
+    def archive(self):
         return ZIP
 
     def test_says_that_there_is_no_wireshark(self):
@@ -186,7 +191,7 @@ class Windows(Installer, unittest.TestCase):
         self.assertIn("Two brokers have node.id 1", report)
 
 
-class MacOS(Installer, unittest.TestCase):
+class Unix(Installer):
     name, tshark, uninstall = "kraft.so", "tshark", "--uninstall"
     command = "sh", "install.sh"
     kraftshark_path = ".local/bin/kraftshark"
@@ -195,16 +200,22 @@ class MacOS(Installer, unittest.TestCase):
     def setUp(self):
         super().setUp()
         self.environment = {"HOME": str(self.user)}
+        self.put_program("id", "echo 1000")
 
-    def zip(self):
-        """Only a Mac can build the plugin and the command, so texts take their place."""
+    def put_program(self, name, script):
+        program = self.program.with_name(name)
+        program.write_text(f"#!/bin/sh\n{script}\n")
+        program.chmod(0o755)
+
+    def archive(self):
+        """Texts take the place of the plugin and the command."""
         folder = self.home / "plugins/4.4"
         folder.mkdir(parents=True)
         (folder / self.name).write_text("a plugin")
         program = self.home / "kraftshark"
         program.write_text('#!/bin/sh\ntest -z "$OTHER_PROCESSOR"\n')
-        file = self.home / "macos.zip"
-        subprocess.run([ROOT / "packaging/pack", "macos", folder.parent, program, file], check=True)
+        file = self.home / self.archive_name
+        subprocess.run([ROOT / "packaging/pack", self.system, folder.parent, program, file], check=True)
         return file
 
     def test_says_if_the_command_is_not_in_the_path(self):
@@ -214,8 +225,36 @@ class MacOS(Installer, unittest.TestCase):
     def test_keeps_the_old_command_if_the_new_one_does_not_run(self):
         self.install()
         self.kraftshark.write_text("old")
-        self.assertIn("does not run on this Mac", self.install(fails=True, OTHER_PROCESSOR="yes"))
+        self.assertIn("does not run here", self.install(fails=True, OTHER_PROCESSOR="yes"))
         self.assertEqual([path.read_text() for path in self.kraftshark.parent.iterdir()], ["old"])
 
+    def test_names_a_copy_that_hides_the_new_one(self):
+        self.assertIn("another copy of the plugin, /global/kraft.so", self.install(fails=True, OTHER_COPY="/global/kraft.so"))
+        self.assertEqual(self.files(), [])
 
-unittest.main(argv=sys.argv[:1])
+    def test_stops_if_tshark_does_not_run(self):
+        self.put_program("tshark", "exit 1")
+        self.assertIn("does not tell its version", self.install(fails=True))
+
+
+class Linux(Unix, unittest.TestCase):
+    system, archive_name = "linux", "linux.tar.gz"
+
+    def test_leaves_the_plugin_of_a_package_alone(self):
+        self.install()
+        self.plugin.write_text("packaged")
+        self.put_program("dpkg-query", 'echo "wireshark-kraft-4.4: $2"')
+        for arguments in [], [self.uninstall]:
+            self.assertIn("apt purge wireshark-kraft-4.4", self.install(*arguments, fails=True))
+            self.assertEqual(self.plugin.read_text(), "packaged")
+
+
+class MacOS(Unix, unittest.TestCase):
+    system, archive_name = "macos", "macos.zip"
+
+    def test_names_the_folders_of_other_versions_as_the_app_does(self):
+        self.install(FOLDER="4-4")
+        self.assertEqual(sorted(os.listdir(self.data / "plugins")), ["4-4", "9-8"])
+
+
+unittest.main(argv=sys.argv[:1], defaultTest=["Windows"] if ZIP else ["Linux", "MacOS"])

@@ -22,7 +22,7 @@ train_plugin() {
     local capture options tshark=(env HOME="$scratch/home" WIRESHARK_PLUGIN_DIR="$scratch/none" tshark)
     # As root, Wireshark ignores personal plugins.
     ((EUID != 0)) || tshark=(setpriv --reuid=65534 --regid=65534 --clear-groups "${tshark[@]}")
-    install -D "$1" "$scratch/home/.local/lib/wireshark/plugins/$(minor_of "$(headers_version)")/epan/kraft.so"
+    install -D "$1" "$scratch/home/.local/lib/wireshark/plugins/$(minor_of "$(version_of tshark)")/epan/kraft.so"
     for capture in "${TRAINING[@]}"; do
         install -m 644 "$capture" "$scratch/capture"
         for options in '-n' '-n -2 -q -z kraft,report' '-n -Y kraft.error' '-n -O kraft -c 100'; do
@@ -32,7 +32,7 @@ train_plugin() {
     done
 }
 
-# `train PROFILE RESULTS FOLDER [OPTION OF CARGO]...`
+# Writes a profile: `train PROFILE RESULTS FOLDER [OPTION OF CARGO]...`, where cargo builds in FOLDER, and RESULTS gets the programs.
 train() {
     local profile=$1 results=$2 merger
     local -x LLVM_PROFILE_FILE=$scratch/counts/%m.profraw
@@ -48,14 +48,4 @@ train() {
     train_command "$results/kraftshark"
     [[ $* == *--no-default-features* ]] || train_plugin "$results/libkraft.so"
     "$merger" merge --output "$profile" "$scratch"/counts/*.profraw
-}
-
-# Like build_reproducibly, but with the profile in the file that KRAFT_PROFILE names, which is trained if it is missing. Without
-# that variable, the build is plain. `build_with_profile RESULTS FOLDER [OPTION OF CARGO]...`, where RESULTS gets the programs.
-build_with_profile() {
-    local profile
-    profile=${KRAFT_PROFILE:+$(realpath "$KRAFT_PROFILE")}
-    [[ -z $profile || -f $profile ]] || train "$profile" "$@"
-    shift
-    profile_flag=${profile:+-Cprofile-use=$profile} build_reproducibly "$@"
 }

@@ -1,9 +1,9 @@
-# Debian chroots, one for each version of Wireshark that Debian has. The tests (.ci/matrix) and the release (packaging/release) use
-# them. They source this file from the top of the checkout, call `open_folder`, and then `each_version`.
+# Debian chroots, one for each version of Wireshark that Debian has. Only the tests use them: .ci/matrix
+# sources this file from the top of the checkout, calls `open_folder`, and then `each_version`.
 # shellcheck shell=bash
 
-# For each Wireshark version: the release that has it, the package there with a new enough cargo, and whether there is a plugin for
-# Windows.
+# For each Wireshark version: the release that has it, the package there with a new enough cargo, and whether Windows
+# is compared with it.
 versions_table() {
     cat <<'END'
 4.0 bookworm cargo-web
@@ -16,10 +16,6 @@ readonly PACKAGES=(
     tshark wireshark-common wireshark-dev libwireshark-dev libwiretap-dev libwsutil-dev
     libclang-dev gcc libc6-dev pkg-config dpkg-dev git python3 jq util-linux ca-certificates
 )
-readonly FOR_WINDOWS=(clang gcc-mingw-w64-ucrt64 binutils-mingw-w64-x86-64 rust-src zip)
-readonly FOR_ARM64=(gcc-aarch64-linux-gnu libc6-dev-arm64-cross libstd-rust-dev:arm64)
-# shellcheck disable=SC2034 # for the scripts that source this file
-readonly WITH_STATIC=4.4 # the static kraftshark is built in the chroot of this version, with its glibc
 readonly HOME_THERE=/srv/kraft # our folder, as seen inside a chroot
 readonly SOURCE=$HOME_THERE/source
 
@@ -238,23 +234,4 @@ copy_cargo_settings() {
     local settings=${CARGO_HOME:-$HOME/.cargo}/config.toml
     mkdir -p "$1"
     [[ ! -f $settings ]] || cp "$settings" "$1"
-}
-
-# The path of the only package in a chroot, as seen from outside.
-package_in() { compgen -G "$1$SOURCE/target/package/*.deb"; }
-
-# The optional argument is the profile for packaging/pgo.sh.
-make_package() {
-    rm -f "$root$SOURCE"/target/package/*.deb
-    there_in_source env KRAFT_PROFILE="${1:-}" ./install.sh --package
-}
-
-# Builds the static kraftshark for both processors, into target/static/files of the chroot. The optional argument is the
-# profile for x86-64.
-make_static_files() {
-    rm -rf "$root$SOURCE/target/static/files"
-    there dpkg --add-architecture arm64
-    provide_there "the compilers for arm64" "${FOR_ARM64[@]}" &&
-        attempt "building the static kraftshark" there_in_source env KRAFT_PROFILE="${1:-}" packaging/static &&
-        attempt "building the static kraftshark for arm64" there_in_source packaging/static aarch64
 }

@@ -35,6 +35,11 @@ xdotool      | xdotool (to test the window)             | xdotool               
 xclip        | xclip (to test the window)               | xclip                           | xclip                       | xclip
 c++          | a C++ compiler (to build libFuzzer)      | g++                             | gcc-c++                     | gcc
 dpkg-dev     | Debian's packaging tools                 | dpkg-dev                        |                             |
+glib         | GLib's development files                 | libglib2.0-dev                  |                             |
+mingw        | MinGW for the UCRT (Debian 13 has it)    | gcc-mingw-w64-ucrt64            |                             |
+dlltool      | dlltool (rustc calls it for Windows)     | binutils-mingw-w64-x86-64       |                             |
+rust-src     | the source of Rust's standard library    | rust-src                        |                             |
+zip          | zip                                      | zip                             | zip                         | zip
 END
 }
 
@@ -48,7 +53,7 @@ cell_of() { needs_table | awk -F' *[|] *' -v need="$1" -v column="$2" \
 version_of() { as_builder "$1" --version 2>/dev/null | sed -nE '1s/^[^0-9]*([0-9]+(\.[0-9]+)*).*/\1/p'; }
 headers_version() { pkg-config --modversion wireshark; }
 minor_of() { cut -d. -f1,2 <<<"$1"; }
-at_least() { [[ -n $1 ]] && printf '%s\n' "$2" "$1" | sort -V -C; }
+at_least() { [[ -n $1 ]] && printf '%s\n' "$2" "$1" | sort -V -c 2>/dev/null; }
 oldest_rust() { sed -nE 's/^rust-version *= *"(.*)"/\1/p' Cargo.toml; }
 
 # The first cargo that is new enough, in PATH, in rustup's folder (which is not always in PATH), or in one of Ubuntu's for each version.
@@ -71,6 +76,10 @@ has_cargo() { find_cargo >/dev/null; }
 has_certificates() { [[ -n ${SSL_CERT_FILE:-}${CARGO_HTTP_CAINFO:-} ]] || compgen -G '/etc/ssl/certs/*' >/dev/null; }
 has_venv() { python3 -c 'import ensurepip' 2>/dev/null; }
 has_dpkg-dev() { type -P dpkg-gencontrol >/dev/null; }
+has_glib() { pkg-config --exists glib-2.0 2>/dev/null; }
+has_mingw() { type -P x86_64-w64-mingw32ucrt-gcc >/dev/null; }
+has_dlltool() { type -P x86_64-w64-mingw32-dlltool >/dev/null; }
+has_rust-src() { [[ -d $(rustc --print sysroot 2>/dev/null)/lib/rustlib/src/rust/library ]]; }
 
 # Looks where bindgen looks. bindgen also needs clang's own headers, not only the library.
 has_libclang() {

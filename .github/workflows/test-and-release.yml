@@ -56,22 +56,61 @@ jobs:
       - uses: actions/upload-artifact@v4
         with: {name: texts-unstable, path: target/chroots/texts, if-no-files-found: error}
 
-  # What a release has for Linux and Windows. It only has Wireshark 4.6 if its tests have passed.
-  files:
-    needs: unstable
-    if: ${{ !cancelled() && github.event_name == 'push' }}
+  # All archives are built from these headers.
+  headers:
+    if: github.event_name == 'push'
     runs-on: ubuntu-24.04
-    container: {image: "debian:12", options: --privileged}
+    steps:
+      - uses: actions/checkout@v4
+      - run: packaging/headers target/headers
+      - uses: actions/upload-artifact@v4
+        with: {name: headers, path: target/headers}
+
+  # The archive is built with an old glibc, so that it runs on most systems. The LLVM is that of this Rust.
+  linux-archive:
+    needs: headers
+    runs-on: ubuntu-24.04
+    container: "rust:1.95-bookworm"
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with: {name: headers, path: target/headers}
+      - run: apt-get update && apt-get install --yes --no-install-recommends llvm-22
+      - run: packaging/release linux target/headers/*
+      - uses: actions/upload-artifact@v4
+        with: {name: files-linux, path: target/release-files}
+
+  windows-archive:
+    needs: headers
+    runs-on: ubuntu-24.04
+    container: "debian:13"
     steps:
       - run: apt-get update && apt-get install --yes git ca-certificates
       - uses: actions/checkout@v4
-      - run: packaging/release target/files 4.0 4.4 ${{ needs.unstable.result == 'success' && '4.6' || '' }}
+      - uses: actions/download-artifact@v4
+        with: {name: headers, path: target/headers}
+      - run: packaging/release windows target/headers/4.4 target/headers/4.6
       - uses: actions/upload-artifact@v4
-        with: {name: files, path: target/files}
+        with: {name: files-windows, path: target/release-files}
+
+  static:
+    if: github.event_name == 'push'
+    runs-on: ubuntu-24.04
+    container: "debian:13"
+    steps:
+      - run: dpkg --add-architecture arm64 && apt-get update
+      - run: >-
+          apt-get install --yes --no-install-recommends git ca-certificates cargo gcc libc6-dev llvm-19 libclang-rt-19-dev
+          gcc-aarch64-linux-gnu libc6-dev-arm64-cross libstd-rust-dev:arm64
+      - uses: actions/checkout@v4
+      - run: packaging/static aarch64
+      - run: KRAFT_PROFILE=target/static/files/kraftshark.profdata packaging/static
+      - uses: actions/upload-artifact@v4
+        with: {name: files-static, path: target/static/files}
 
   windows:
-    needs: [linux, unstable, files]
-    if: ${{ !cancelled() && needs.linux.result == 'success' && needs.files.result == 'success' }}
+    needs: [linux, unstable, windows-archive]
+    if: ${{ !cancelled() && needs.linux.result == 'success' && needs.windows-archive.result == 'success' }}
     runs-on: windows-2022
     strategy:
       fail-fast: false
@@ -79,7 +118,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
-        with: {name: files, path: target/files}
+        with: {name: files-windows, path: target/files}
       - uses: actions/download-artifact@v4
         with: {path: target/texts, pattern: "texts-*", merge-multiple: true}
       - run: choco install wireshark --yes --no-progress --version (Get-Content target/texts/${{ matrix.wireshark }}/version)
@@ -95,9 +134,10 @@ jobs:
           python .ci/compare.py check-reports target/texts/${{ matrix.wireshark }}
         env: {PYTHONUTF8: 1}
 
-  # Homebrew's package wireshark has the headers, and cannot be installed together with the official program.
+  # The archive is uploaded before the steps that depend on the day's versions of Wireshark in Homebrew and Debian unstable.
   macos:
-    needs: unstable
+    needs: [headers, linux, unstable]
+    if: ${{ !cancelled() && needs.headers.result == 'success' && needs.linux.result == 'success' }}
     runs-on: ${{ matrix.machine }}
     strategy:
       fail-fast: false
@@ -105,22 +145,25 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
-        with: {name: texts-unstable, path: target/texts}
-      - run: brew install pkgconf wireshark
-      - run: packaging/macos/build
-      - run: brew uninstall wireshark && brew install --cask wireshark-app
-      - run: unzip target/macos/*.zip -d target && sh target/wireshark-kraft/install.sh
-      - run: python3 .ci/compare.py check target/texts/4.6 /Applications/Wireshark.app/Contents/MacOS/tshark
-      - run: python3 .ci/compare.py check-reports target/texts/4.6 ~/.local/bin/kraftshark
+        with: {name: headers, path: target/headers}
+      - uses: actions/download-artifact@v4
+        with: {path: target/texts, pattern: "texts-*", merge-multiple: true}
+      - run: brew install pkgconf glib
+      - run: packaging/macos/build target/headers/*
+      - run: unzip target/release-files/*.zip -d target
+      - run: python3 .ci/compare.py check-reports target/texts/4.4 target/wireshark-kraft/kraftshark
       - uses: actions/upload-artifact@v4
-        with: {name: "files-${{ matrix.machine }}", path: target/macos/*.zip}
+        with: {name: "files-${{ matrix.machine }}", path: target/release-files}
+      - run: brew install --cask wireshark-app
+      - run: sh target/wireshark-kraft/install.sh
+      - run: python3 .ci/compare.py check target/texts/4.6 /Applications/Wireshark.app/Contents/MacOS/tshark
 
   release:
     # It waits for macos, whose files it includes if they exist.
-    needs: [linux, ubuntu, files, macos]
+    needs: [linux, ubuntu, linux-archive, windows-archive, static, macos]
     if: >-
-      !cancelled() && startsWith(github.ref, 'refs/tags/')
-      && needs.linux.result == 'success' && needs.ubuntu.result == 'success' && needs.files.result == 'success'
+      !cancelled() && startsWith(github.ref, 'refs/tags/') && needs.linux.result == 'success' && needs.ubuntu.result == 'success'
+      && needs.linux-archive.result == 'success' && needs.windows-archive.result == 'success' && needs.static.result == 'success'
     runs-on: ubuntu-24.04
     permissions: {contents: write}
     steps:

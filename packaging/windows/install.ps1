@@ -130,9 +130,9 @@ function Uninstall-Command {
 
 function Install-Plugin {
     $ours = Join-Path $PSScriptRoot "plugins/$version/kraft.dll"
+    $versions = Get-ChildItem -LiteralPath (Join-Path $PSScriptRoot 'plugins') | ForEach-Object { $_.Name }
     if (-not (Test-Path -LiteralPath $ours)) {
-        $versions = (Get-ChildItem -LiteralPath (Join-Path $PSScriptRoot 'plugins') | ForEach-Object { $_.Name }) -join ' and '
-        Stop-Here "This is Wireshark $version, but there is only a plugin for Wireshark $versions. Install one of these versions, or look for a newer release of the plugin."
+        Stop-Here "This is Wireshark $version, but there is only a plugin for Wireshark $($versions -join ' and '). Install one of these versions, or look for a newer release of the plugin."
     }
     Assert-Unused $plugin 'Wireshark'
     Copy-Content $ours $plugin
@@ -146,6 +146,14 @@ function Install-Plugin {
     if ($loaded -ne $plugin) { Write-Host "warning: Wireshark uses another copy of the plugin: $loaded. Remove that copy." -ForegroundColor Yellow }
     Write-Host "Installed for Wireshark ${version}: $plugin"
 
+    # After an upgrade, Wireshark only looks in the folder of its new version.
+    foreach ($other in $versions | Where-Object { $_ -ne $version }) {
+        $copy = Join-Path $allPlugins "$other/epan/kraft.dll"
+        Assert-Unused $copy 'Wireshark'
+        Copy-Content (Join-Path $PSScriptRoot "plugins/$other/kraft.dll") $copy
+        Write-Host "Also installed for Wireshark $other."
+    }
+
     if (Test-Path -LiteralPath $profileFolder) {
         Write-Host "The profile KRaft already exists and is not changed."
     } else {
@@ -155,9 +163,9 @@ function Install-Plugin {
     Write-Host "`nStart Wireshark again, open a capture, and choose Kafka > Diagnosis"
 }
 
-# Also removes copies for other versions, which an upgrade of Wireshark leaves behind.
+# Removes the plugins for all versions.
 function Uninstall-Plugin {
-    $versions = Get-ChildItem -LiteralPath (Split-Path (Split-Path (Split-Path $plugin))) -ErrorAction SilentlyContinue
+    $versions = Get-ChildItem -LiteralPath $allPlugins -ErrorAction SilentlyContinue
     $copies = @($versions | ForEach-Object { Join-Path $_.FullName 'epan/kraft.dll' } | Where-Object { Test-Path -LiteralPath $_ })
     if (-not $copies) { Write-Host "The plugin is not installed." }
     foreach ($copy in $copies) {
@@ -181,6 +189,7 @@ if ($Uninstall) { Uninstall-Command } else { Install-Command }
 $tshark = Find-Tshark
 $version = Read-Version
 $plugin = [IO.Path]::GetFullPath((Join-Path (Read-Folder 'Personal Plugins') 'epan/kraft.dll'))
+$allPlugins = Split-Path (Split-Path (Split-Path $plugin))
 $profileFolder = Join-Path (Read-Folder 'Personal configuration') 'profiles/KRaft'
 $ourProfile = Join-Path $PSScriptRoot 'profiles/KRaft'
 if ($Uninstall) { Uninstall-Plugin } else { Install-Plugin }

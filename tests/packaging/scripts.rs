@@ -329,21 +329,17 @@ fn uninstalling_removes_only_empty_folders_of_wireshark() {
 }
 
 #[test]
-fn a_release_refuses_folders_with_other_files() {
+fn the_scripts_refuse_folders_with_other_files() {
     let folder = empty_folder("release-folder");
     let file = folder.join("plugins");
     fs::write(&file, "mine").expect("a file can be written");
-    let stubs = format!(
-        "git() {{ :; }}; each_version() {{ exit; }}; named='{}'",
-        folder.display()
-    );
-    let release = |command: &str| in_script("packaging/release", &format!("{stubs}; {command}"));
+    let run = |script, command: &str| in_script(script, &format!("named='{}'; {command}", folder.display()));
 
-    for command in [
-        r#"KRAFT_CHROOTS=$named/new main "$named""#,
-        r#"KRAFT_CHROOTS=$named main "$named/new""#,
+    for (script, command) in [
+        ("packaging/headers", r#"main "$named""#),
+        (".ci/matrix", "KRAFT_CHROOTS=$named open_folder"),
     ] {
-        let run = release(command);
+        let run = run(script, command);
         let error = String::from_utf8_lossy(&run.stderr);
         assert!(
             !run.status.success() && error.contains("is not an empty folder"),
@@ -353,8 +349,33 @@ fn a_release_refuses_folders_with_other_files() {
     }
     // The second run finds the chroots of the first.
     for _ in 0..2 {
-        let run = release(r#"KRAFT_CHROOTS=$named/chroots main "$named/new""#);
+        let run = run(".ci/matrix", "KRAFT_CHROOTS=$named/chroots open_folder");
         assert!(run.status.success(), "{run:?}");
+    }
+}
+
+#[test]
+fn a_release_checks_its_headers_before_it_builds() {
+    let folder = empty_folder("release-headers");
+    let version = "#define WIRESHARK_VERSION_MAJOR 4\n#define WIRESHARK_VERSION_MINOR 2\n";
+    fs::write(folder.join("ws_version.h"), version).expect("a file can be written");
+    let stubs = format!(
+        "provide() {{ :; }}; version_of() {{ echo 4.0.17; }}; named='{}'",
+        folder.display()
+    );
+    for (command, reason) in [
+        (r#"read_headers "$named/epan""#, "has no ws_version.h"),
+        (r#"read_headers "$named" "$named""#, "are both for Wireshark 4.2"),
+        (
+            r#"read_headers "$named"; build_linux"#,
+            "needs the headers of Wireshark 4.0",
+        ),
+    ] {
+        let run = in_script("packaging/release", &format!("{stubs}; {command}"));
+        assert!(
+            !run.status.success() && String::from_utf8_lossy(&run.stderr).contains(reason),
+            "{run:?}"
+        );
     }
 }
 

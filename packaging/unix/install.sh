@@ -1,0 +1,201 @@
+#!/bin/sh
+# Installs the Kafka plugin for Wireshark and the command kraftshark on Linux or macOS, or removes them.
+set -eu
+cd "$(dirname "$0")"
+umask 022 # what is installed for all users must be readable for them
+users_path=$PATH
+PATH=$PATH:/Applications/Wireshark.app/Contents/MacOS
+
+usage() {
+    cat <<'END'
+Usage: sh install.sh [--uninstall]
+
+Installs the command kraftshark, the plugin and its Wireshark profile for your user, or removes them.
+As root on Linux, it does that for all users, because Wireshark ignores personal plugins when root runs it.
+END
+}
+
+stop() {
+    printf '\nerror: %s\n' "$1" >&2
+    exit 1
+}
+
+# Copies only the content: macOS marks downloaded files, and refuses to run or load them. A running program keeps the old file.
+copy() {
+    { mkdir -p "${2%/*}" && cat "$1" >"$2.new" && mv -f "$2.new" "$2"; } ||
+        stop "$2 cannot be written. Check the permissions of its folder, then try again."
+}
+
+remove() {
+    [ -e "$1" ] || return 0
+    rm -r "$1"
+    echo "Removed $1"
+}
+
+# --- Command ---------------------------------------------------------------------------------------------------------
+
+install_command() {
+    copy kraftshark "$command.untested"
+    chmod 755 "$command.untested"
+    if ! "$command.untested" --version >/dev/null; then
+        rm "$command.untested"
+        stop "kraftshark does not run here, so nothing was installed. Is this the archive for $(uname -s -m)? README.txt says what it needs."
+    fi
+    mv -f "$command.untested" "$command"
+    for name in $shared_files; do copy "$name" "$prefix/$name"; done
+    echo "Installed the command: $command"
+    case :$users_path: in
+    *:"$prefix/bin":*) ;;
+    *) echo "Its folder is not in PATH. Add this line to ~/.profile, or for zsh to ~/.zprofile: export PATH=\"$prefix/bin:\$PATH\"" ;;
+    esac
+}
+
+uninstall_command() {
+    remove "$command"
+    for name in $shared_files; do remove "$prefix/$name"; done
+}
+
+# --- Plugin ----------------------------------------------------------------------------------------------------------
+
+folder() { tshark -G folders 2>/dev/null | sed -n "s|/*\$||; s/^$whose $1:[[:space:]]*//p"; }
+
+# Sets `version`, its `plugin_folder`, and the folder of the `profile`.
+ask_tshark() {
+    version=$(tshark --version 2>/dev/null | sed -nE '1s/^[^0-9]*([0-9]+\.[0-9]+)\..*/\1/p')
+    plugin_folder=$(folder Plugins)
+    configuration=$(folder configuration)
+    if [ -z "$version" ] || [ -z "$plugin_folder" ] || [ -z "$configuration" ]; then
+        stop "tshark does not tell its version and its folders. Check that this works: tshark -G folders"
+    fi
+    profile=$configuration/profiles/KRaft
+}
+
+# The path of the plugin for a version. In Wireshark.app, the folder of version 4.6 is called 4-6.
+plugin_for() {
+    case ${plugin_folder##*/} in
+    *-*) printf '%s\n' "${plugin_folder%/*}/${1%.*}-${1#*.}/epan/kraft.so" ;;
+    *) printf '%s\n' "${plugin_folder%/*}/$1/epan/kraft.so" ;;
+    esac
+}
+
+# The files of a Debian package must be left to apt.
+check_not_packaged() {
+    package=$(dpkg-query --search "$1" 2>/dev/null | sed -n '1s/:.*//p')
+    [ -z "$package" ] || stop "$1 belongs to the package $package. Remove that first: apt purge $package"
+}
+
+# The path of the plugin that tshark uses, if any. tshark also runs if it cannot load a plugin.
+loaded_plugin() { tshark -G plugins | grep '^kraft\.so[[:space:]]' | cut -f 4; }
+
+install_plugins() {
+    versions=$(cd plugins && echo *)
+    [ -e "plugins/$version/kraft.so" ] || stop "This is Wireshark $version, but there is only a plugin for Wireshark $versions.
+Install one of these versions, or look for a newer release of the plugin."
+    plugin=$(plugin_for "$version")
+    check_not_packaged "$plugin"
+    copy "plugins/$version/kraft.so" "$plugin"
+    loaded=$(loaded_plugin)
+    if [ "$loaded" != "$plugin" ]; then
+        rm "$plugin"
+        [ -z "$loaded" ] || stop "Wireshark prefers another copy of the plugin, $loaded. Update or remove that copy."
+        stop "Wireshark does not load the plugin, so it was removed again. If Wireshark gives a reason, it is above."
+    fi
+    echo "Installed for Wireshark $version: $plugin"
+
+    # After an upgrade, Wireshark only looks in the folder of its new version.
+    for other in $versions; do
+        [ "$other" != "$version" ] || continue
+        copy "plugins/$other/kraft.so" "$(plugin_for "$other")"
+        echo "Also installed for Wireshark $other."
+    done
+}
+
+# Each argument is a folder that has a subfolder for each version.
+uninstall_plugins() {
+    found=''
+    for parent; do
+        for plugin in "$parent"/*/epan/kraft.so; do
+            [ -e "$plugin" ] || continue
+            check_not_packaged "$plugin"
+            remove "$plugin"
+            rmdir "${plugin%/*}" "${plugin%/*/*}" 2>/dev/null || true # other plugins may remain
+            found=yes
+        done
+    done
+    [ -n "$found" ] || echo "The plugin is not installed $scope."
+}
+
+# --- Profile ---------------------------------------------------------------------------------------------------------
+
+install_profile() {
+    if [ -e "$profile" ]; then
+        echo "The profile KRaft already exists and is not changed."
+        return
+    fi
+    for file in profiles/KRaft/*; do copy "$file" "$profile/${file##*/}"; done
+    echo "Installed the profile KRaft. To use it: Edit > Configuration Profiles."
+}
+
+# Wireshark itself changes the file `recent`. A minimal container has no diff.
+checksums() (cd "$1" && cksum ./* 2>&1 | grep -v '/recent$')
+
+uninstall_profile() {
+    [ -e "$1" ] || return 0
+    if [ "$(checksums profiles/KRaft)" = "$(checksums "$1")" ]; then
+        remove "$1"
+    else
+        echo "Kept the profile KRaft, because it differs from the one in this archive: $1"
+    fi
+}
+
+# --- Main ------------------------------------------------------------------------------------------------------------
+
+install_all() {
+    # The command comes first, because it needs no Wireshark.
+    install_command
+    command -v tshark >/dev/null ||
+        stop "Wireshark's tshark was not found. Only the plugin needs it. Install it (on Linux, the package tshark or wireshark-cli), then try again."
+    ask_tshark
+    install_plugins
+    install_profile
+    printf '\nStart Wireshark again, open a capture, and choose Kafka > Diagnosis\n'
+    printf 'Or run: tshark -q -r "%s" -z kraft,report\n' "$PWD/example.pcap"
+}
+
+# If Wireshark was removed first, this looks in its usual folders.
+uninstall_all() {
+    uninstall_command
+    if command -v tshark >/dev/null; then
+        ask_tshark
+        uninstall_plugins "${plugin_folder%/*}"
+        uninstall_profile "$profile"
+    elif [ "$whose" = Global ]; then
+        uninstall_plugins /usr/lib*/wireshark/plugins /usr/lib/*/wireshark/plugins
+        uninstall_profile /usr/share/wireshark/profiles/KRaft
+    else
+        uninstall_plugins "$HOME/.local/lib/wireshark/plugins"
+        uninstall_profile "${XDG_CONFIG_HOME:-$HOME/.config}/wireshark/profiles/KRaft"
+    fi
+}
+
+if [ "$(id -u)" != 0 ]; then
+    whose=Personal
+    scope='for your user'
+    prefix=$HOME/.local
+elif [ "$(uname -s)" = Linux ]; then
+    whose=Global
+    scope='for all users'
+    prefix=/usr/local
+else
+    stop "Run this without sudo: the global plugin folder is inside Wireshark.app, which is signed."
+fi
+command=$prefix/bin/kraftshark
+# The manual page and the shell completions. They have the same paths here and below the prefix.
+shared_files=$(echo share/*/*/*kraftshark*)
+
+case $* in
+'') install_all ;;
+--uninstall) uninstall_all ;;
+-h | --help) usage ;;
+*) usage >&2 && exit 2 ;;
+esac
