@@ -36,14 +36,32 @@ const MARKERS: [(&str, Library); 10] = [
     ("kgo", Library::FranzGo),
 ];
 
+/// No library makes a longer name. A client id may have 32 kB, and searching that for each finding would take minutes.
+const MAX_NAME_LENGTH: usize = 400;
+
 impl Library {
     /// Detects the library from the software name in ApiVersions (KIP-511), or from a default client id.
     pub(crate) fn detect(name: &[u8]) -> Option<Library> {
+        if name.len() > MAX_NAME_LENGTH {
+            return None;
+        }
         for (marker, library) in MARKERS {
             if name.windows(marker.len()).any(|window| window == marker.as_bytes()) {
                 return Some(library);
             }
         }
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_that_is_too_long_for_a_default_is_not_searched() {
+        let padded = |length: usize| format!("{:>length$}", "sarama");
+        assert_eq!(Library::detect(padded(400).as_bytes()), Some(Library::Sarama));
+        assert_eq!(Library::detect(padded(401).as_bytes()), None);
     }
 }
