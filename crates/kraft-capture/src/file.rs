@@ -278,7 +278,7 @@ fn open_error_text(magic: &[u8]) -> &'static str {
             "the file header is truncated or corrupt"
         }
         _ if magic == ZSTD_MAGIC || magic == PZSTD_MAGIC => {
-            "it is compressed with zstd, and is corrupt, needs a very large window, or has no capture inside. Try: zstdcat --long=31 FILE | kraftshark -"
+            "it is compressed with zstd, and is truncated or corrupt, needs a very large window, or has no capture inside. Try: zstdcat --long=31 FILE | kraftshark -"
         }
         [0x04, 0x22, 0x4d, 0x18] => "it is compressed with lz4. Use: lz4cat FILE | kraftshark -",
         _ => {

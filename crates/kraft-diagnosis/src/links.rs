@@ -132,14 +132,14 @@ impl Links {
         if problem.is_outage() || (problem.is_unexplained_wait() && problem.status <= Status::Warning) {
             self.disturbs.extend(server);
         }
-        if problem.is_unexplained_wait() {
+        // A retry may do damage because its server has delayed the first attempt.
+        let is_retry = problem.is_damage() && problem.episode.failure.symptom.blame == Blame::Consequence;
+        if problem.is_unexplained_wait() || is_retry {
             self.depends_on.extend(node);
             self.depends_on.extend(server);
         }
         let is_delayed_request = problem.episode.failure.is_slowness() || problem.is_waiting_client();
-        // A retry may do damage because its first attempt was delayed.
-        let follows_delay = problem.is_damage() && problem.episode.failure.symptom.blame == Blame::Consequence;
-        if is_delayed_request || follows_delay {
+        if is_delayed_request {
             self.depends_on.insert(Entity::Brokers);
         }
         // That one application cannot reach a server says nothing about the brokers.

@@ -271,7 +271,7 @@ impl<'a> EntryBuilder<'a> {
     }
 
     /// The entries that are folded under a `culprit`. Their remedies are left empty, because the culprit has the
-    /// remedy.
+    /// remedy. Only damage with a proven cause of its own needs another one.
     fn related_entries(&self, groups: &[EntryGroup], culprit: &JudgedEpisode) -> Vec<Entry> {
         let mut told_servers = HashSet::from_iter([culprit.server()]);
         let mut told_errors = HashSet::from_iter([(culprit.episode.failure.attributes.error, culprit.server())]);
@@ -285,11 +285,13 @@ impl<'a> EntryBuilder<'a> {
             // A waiting client is only worth a line for a further server that hangs, or for an error that persists.
             let is_news = (main.is_outage() && told_servers.insert(main.server()))
                 || (persists && told_errors.insert((error, main.server())));
-            entries.push(Entry {
-                remedy: RedactableText::default(),
-                redundant: is_restatement || (main.is_waiting_client() && !is_news && !main.is_damage()),
-                ..self.entry(group)
-            });
+            let mut entry = self.entry(group);
+            entry.redundant = is_restatement || (main.is_waiting_client() && !is_news && !main.is_damage());
+            let has_own_cause = entry.cause.as_ref().is_some_and(|it| it.certainty == Certainty::Proven);
+            if !(entry.damage && has_own_cause) {
+                entry.remedy = RedactableText::default();
+            }
+            entries.push(entry);
         }
         entries
     }

@@ -4,7 +4,7 @@
 //! name table, and from then on, messages with that id are read as if they had the name.
 
 use kraft_protocol::bytes::StructView;
-use kraft_protocol::util::{ConnectionId, NameKind, PduId};
+use kraft_protocol::util::{NameKind, PduId};
 use kraft_protocol::views::{TopicNamingResponse, View};
 
 use super::partition::producer_account::ProducerAccount;
@@ -19,9 +19,8 @@ const PROMPT_MERGES: u32 = 1000;
 /// The number of PDUs that allow one further merge.
 const PDUS_PER_MERGE: u32 = 1000;
 
-/// Records the names that a message gives to topic ids, if it has any. A topic with a new id was deleted and created again
-/// (KIP-516).
-pub(crate) fn record_topic_names(message: StructView, pdu: PduId, connection: ConnectionId, state: &mut State) {
+/// Records the names that a message gives to topic ids, if it has any.
+pub(crate) fn record_topic_names(message: StructView, pdu: PduId, state: &mut State) {
     let Some(response) = message.cast::<TopicNamingResponse>() else {
         return;
     };
@@ -34,11 +33,7 @@ pub(crate) fn record_topic_names(message: StructView, pdu: PduId, connection: Co
             continue;
         }
         state.names.record_topic_name(id, topic, pdu);
-
-        let current = state.partitions.current_topic_ids.get_or_insert_with(topic, || id);
-        if std::mem::replace(current, id) != id {
-            state.cluster_view_mut(connection).topic_deleted_at = state.now;
-        }
+        state.partitions.topic_ids.record(topic, id, state.now);
     }
 }
 

@@ -156,7 +156,10 @@ fn a_file_that_is_not_a_capture_is_an_error_that_names_it() {
     assert!(error(report("src")).starts_with("src cannot be read: Is a directory"));
     assert!(error(report_from(&[][..])).ends_with("it is empty"));
     assert!(error(report_from(&gzip(b"Some text that is longer than a header")[..])).contains("not a capture"));
-    assert!(error(report_from(&[0x28, 0xb5, 0x2f, 0xfd, 0][..])).contains("compressed with zstd, and is corrupt"));
+    assert!(
+        error(report_from(&[0x28, 0xb5, 0x2f, 0xfd, 0][..]))
+            .contains("compressed with zstd, and is truncated or corrupt")
+    );
     assert!(error(report_from(&[0x04, 0x22, 0x4d, 0x18, 0][..])).contains("lz4cat"));
     assert!(
         error(Reader::new().file(in_repository(HEALTHY)).file("Cargo.toml").report())

@@ -86,6 +86,9 @@ impl Entry {
         if self.damage && self.text != self.title_words() {
             let _ = write!(line, " {}", with_full_stop(&self.text));
         }
+        if let Some((_, remedy)) = self.fix() {
+            let _ = write!(line, " {remedy}");
+        }
         line
     }
 

@@ -114,8 +114,12 @@ fn related_damage_is_shown_without_verbose() {
         scenario.pause(1000);
     }
     let brief = report(&scenario).to_string();
-    assert!(
-        related_lines(&brief)[0].ends_with("and continued without retrying the batch."),
-        "{brief}"
+    assert_eq!(
+        related_lines(&brief),
+        [
+            "22:13:21, last seen: A batch from shop is too large for topic orders. Client shop had 1 record for orders-0 \
+             rejected with MESSAGE_TOO_LARGE (10), and continued without retrying the batch. Raise max.message.bytes on \
+             the topic, or send smaller batches (batch.size, compression.type)."
+        ]
     );
 }

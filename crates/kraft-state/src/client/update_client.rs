@@ -37,7 +37,7 @@ pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo
 /// Records the names of the topic ids in a response, and that newly created topics are no longer missing.
 /// Does nothing for a message without topic ids.
 pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
-    record_topic_names(facts.message, facts.id, facts.connection, state);
+    record_topic_names(facts.message, facts.id, state);
 
     if facts.kind.id == CREATE_TOPICS_RESPONSE.id && !state.partitions.failing_topics.is_empty() {
         for created in facts

@@ -4,7 +4,7 @@
 
 use std::cell::OnceCell;
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Cache, Endpoint, FrameRef, Name, Timestamp};
 
 use super::MAX_CLUSTERS;
@@ -22,8 +22,8 @@ pub struct ClusterActivity {
     pub cut_off_at: Option<Timestamp>,
     /// The time at which a controller last responded to a quorum request.
     pub last_quorum_response_at: Option<Timestamp>,
-    /// The last frame in which a connection was attempted or closed.
-    last_tcp_event: Option<FrameRef>,
+    /// The last frame in which a connection was attempted or closed, and its server.
+    last_tcp_event: Option<(FrameRef, Endpoint)>,
 }
 
 impl ClusterActivity {
@@ -74,11 +74,11 @@ impl State {
         // Any other server may belong to the next cluster on the same host.
         if self.known_cluster_at(server).is_some() || self.advertised_to(client_host, server).is_some() {
             self.activity_mut(self.cluster_on_path(client_host, server))
-                .last_tcp_event = Some(at);
+                .last_tcp_event = Some((at, server));
         }
     }
 
-    /// The frame at which a cluster is judged. If its id is known and all its connections are closed, that is its last
+    /// The frame at which a cluster is judged. If its id is known and all its connections are over, that is its last
     /// packet, including failed attempts to reach it. Otherwise, it is the latest frame of the capture.
     ///
     /// This may visit all connections, so only call it at the end of the capture.
@@ -90,31 +90,54 @@ impl State {
     fn find_ends(&self) -> HashMap<ClusterKey, FrameRef> {
         let mut ends = HashMap::default();
         for (cluster, activity) in self.cluster.activities.by_cluster.iter() {
-            if let (Some(last), Some(_)) = (
-                activity.last_tcp_event,
-                self.known_cluster_id(self.cluster_name(cluster)),
-            ) {
+            let Some((last, server)) = activity.last_tcp_event else {
+                continue;
+            };
+            if self.successor_at(server, cluster).is_none() {
                 ends.insert(cluster, last);
             }
         }
 
+        let mut running = HashSet::default();
         for connection in self.connections() {
-            let cluster = self.cluster_of_connection(connection);
-            if !connection.is_closed() {
-                ends.remove(&cluster);
-            } else if let (Some(end), Some(last)) = (ends.get_mut(&cluster), self.last_frame_of(connection)) {
+            let (cluster, is_over) = self.cluster_of_connection(connection);
+            if !is_over {
+                running.insert(cluster);
+            } else if let Some(last) = self.last_frame_of(connection) {
+                let end = ends.entry(cluster).or_insert(last);
                 *end = std::cmp::max_by_key(*end, last, |at| at.frame);
             }
         }
+        ends.retain(|cluster, _| {
+            !running.contains(cluster) && self.known_cluster_id(self.cluster_name(*cluster)).is_some()
+        });
         ends
     }
 
-    /// The cluster that a connection has led to. Its server may belong to another one by now.
-    fn cluster_of_connection(&self, connection: &Connection) -> ClusterKey {
+    /// The cluster that a connection has led to, and whether the connection is over.
+    ///
+    /// A new cluster may use the addresses of an old one, and is taken for that until a message shows its id. So at such
+    /// an address, only the connections that have named the old cluster count for it. They are over, even if the capture
+    /// has missed their close.
+    fn cluster_of_connection(&self, connection: &Connection) -> (ClusterKey, bool) {
         let server = connection.endpoints[connection.likely_client().other() as usize];
-        match connection.session.cluster.or(connection.parties.cluster()) {
-            Some(id) => self.key_for_id(id, server.host),
-            None => self.cluster_at(server),
+        let key_of = |id| self.key_for_id(id, server.host);
+        let named = connection.session.cluster.map(key_of);
+        let assumed = connection.parties.cluster().map(key_of);
+        match assumed.and_then(|former| self.successor_at(server, former)) {
+            Some(successor) => {
+                let cluster = named.unwrap_or(successor);
+                (cluster, cluster != successor || connection.is_closed())
+            }
+            None => {
+                let cluster = named.or(assumed).unwrap_or_else(|| self.cluster_at(server));
+                (cluster, connection.is_closed())
+            }
         }
+    }
+
+    /// The cluster that now has an address of the `former` one, or `None` if no message shows such a change.
+    fn successor_at(&self, server: Endpoint, former: ClusterKey) -> Option<ClusterKey> {
+        self.known_cluster_at(server).filter(|current| *current != former)
     }
 }

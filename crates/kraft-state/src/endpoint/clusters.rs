@@ -128,7 +128,9 @@ impl State {
         else {
             return;
         };
-        self.connection_mut(id)
+        let connection = self.connection_mut(id);
+        connection.session.cluster = Some(cluster);
+        connection
             .parties
             .clusters
             .set(response.pdu, ClusterEvidence::Confirmed(cluster));

@@ -8,6 +8,7 @@ pub(crate) mod producer_account;
 pub(crate) mod reader_account;
 pub(crate) mod replicas;
 pub(crate) mod topic;
+mod topic_ids;
 pub mod update_accounts;
 pub(crate) mod update_progress;
 
@@ -25,6 +26,7 @@ use crate::partition::producer_account::ProducerAccounts;
 use crate::partition::reader_account::ReaderAccounts;
 use crate::partition::replicas::ReplicaSets;
 use crate::partition::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
+use crate::partition::topic_ids::TopicIds;
 use crate::thresholds::{MIN_OUTAGE_TIME, NOTICEABLE_DELAY, REPEATED};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
@@ -55,8 +57,8 @@ pub struct PartitionState {
     pub log_ends: LogEnds,
     /// The acknowledged offsets of each partition, from all producers. They are only kept for a report.
     pub(crate) acknowledged: Cache<TopicPartition, AcknowledgedOffsets, MAX_ACKNOWLEDGED>,
-    /// The id of each topic in the last response that had one.
-    pub(crate) current_topic_ids: Cache<Name, [u8; 16], MAX_ACKNOWLEDGED>,
+    /// The id of each topic.
+    pub topic_ids: TopicIds,
     /// The partitions whose log was truncated.
     pub truncations: Truncations,
     /// The replicas and the ISR of each partition.

@@ -114,7 +114,7 @@ impl<'a> DecodedPdu<'a> {
         let id = self.new_pdu.id;
         pending.is_complete = false;
         self.record_fetch_session(body, pending, state);
-        record_topic_names(body.view, id, self.pdu.connection, state);
+        record_topic_names(body.view, id, state);
         for entry in read_log_entries(body.kind, self.pdu, self.tape, state) {
             if let log::LogRecord::Topic { name, id: topic_id } = entry.record {
                 state.names.record_topic_name(topic_id, name, id);

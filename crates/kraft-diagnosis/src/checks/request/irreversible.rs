@@ -3,14 +3,17 @@
 
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::{END_TXN_RESPONSE, FETCH_RESPONSE};
-use kraft_protocol::util::{FindingId, NameKind};
-use kraft_state::facts::{ClientKey, ResponseError};
+use kraft_protocol::util::{FindingId, NameKind, Timestamp};
+use kraft_state::State;
+use kraft_state::facts::{ClientKey, ResponseError, TopicPartition};
 use kraft_state::thresholds::EPISODE_GAP;
 
 use super::unexplained::error_failure;
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::topic;
-use crate::{Argument, Circumstance, Component, FailureSink, Finding, LIKELY, Persistence, Recorder, rules, say};
+use crate::{
+    Argument, Circumstance, Component, FailureSink, Finalizer, Finding, LIKELY, Persistence, Recorder, rules, say,
+};
 
 rules! {
     /// Fires when a client gets PRODUCER_FENCED, INVALID_PRODUCER_EPOCH or INVALID_RECORD_STATE, EndTxn fails with
@@ -56,10 +59,26 @@ pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recor
     out.failure(context.requests(), failure).because(cause)
 }
 
+/// Drops the offsets that were out of range in a topic whose new id has only been seen afterwards.
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+    out.revise(&[&IRREVERSIBLE_ERROR, &OFFSET_OUT_OF_RANGE], |episode, _| {
+        let failure = &episode.failure;
+        let is_out_of_range = failure.attributes.error == Some(OUT_OF_RANGE) && !episode.has_mixed_failures;
+        !(is_out_of_range && has_new_id(failure.attributes.target, failure.first.at.time, state))
+    });
+}
+
+/// Whether the topic of a partition may have been created again shortly before an error.
+fn has_new_id(target: Option<TopicPartition>, error_at: Timestamp, state: &State) -> bool {
+    let topic_ids = &state.partitions.topic_ids;
+    target.is_some_and(|target| topic_ids.may_have_changed(target.topic, error_at - EPISODE_GAP, error_at))
+}
+
 /// Returns `None` if no records are missed: a topic that was created anew begins at offset 0.
 fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
     let facts = context.facts;
-    let is_recreated = facts.now - context.state.endpoints.cluster_view(facts.server).topic_deleted_at <= EPISODE_GAP;
+    let is_recreated = facts.now - context.state.endpoints.cluster_view(facts.server).topic_deleted_at <= EPISODE_GAP
+        || has_new_id(error.target(), facts.now, context.state);
     if facts.kind.id != FETCH_RESPONSE.id || is_recreated {
         return None;
     }
@@ -75,6 +94,7 @@ fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
         OFFSET_OUT_OF_RANGE
             .at(error.range, cause.likely(), remedy)
             .citing(facts.request)
+            .about(error.topic.map(TopicPartition::topic))
             .once(),
     )
 }

@@ -51,6 +51,7 @@ pub(super) fn on_message(context: &Context, timeout: Option<FindingId>, out: &mu
 pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Finalizer) {
     sasl::at_end(state, out);
     topics::at_end(out);
+    irreversible::at_end(state, out);
     errors::at_end(state, successes, out);
     misdirected::at_end(state, out);
     versions::at_end(state, out);

@@ -229,8 +229,48 @@ fn the_first_start_of_a_later_cluster_excuses_nothing() {
 }
 
 #[test]
-fn duplicates_are_shown_with_the_outage_that_has_delayed_their_first_attempt() {
-    let report = report("retry-during-outage");
-    assert_eq!(only_alarm(&report).rule, "broker_hangs");
-    assert!(report.to_string().contains("retries without idempotence"), "{report}");
+fn duplicates_are_shown_with_the_outage_of_their_server_and_keep_their_remedy() {
+    let during = report("retry-during-outage");
+    assert_eq!(only_alarm(&during).rule, "broker_hangs");
+    assert!(during.to_string().contains("retries without idempotence"), "{during}");
+    assert!(during.to_string().contains("Enable idempotence"), "{during}");
+
+    let beside = report("retry-beside-slow-broker");
+    let rules = Vec::from_iter(alarms(&beside).map(|entry| entry.rule.to_string()));
+    assert_eq!(rules, ["slow_responses", "retry_without_idempotence"]);
+}
+
+#[test]
+fn a_new_topic_id_explains_the_lower_offsets_of_that_topic_whenever_it_is_seen() {
+    for name in [
+        "new-id-before-last-ack",
+        "new-id-after-append",
+        "new-id-after-out-of-range",
+    ] {
+        let report = report(name);
+        assert_eq!(report.verdict, Verdict::Ok, "{name}: {report}");
+        assert!(report.notes.is_empty(), "{name}: {:?}", report.notes);
+    }
+    assert_eq!(only_alarm(&report("new-id-of-other-topic")).rule, "log_truncated");
+}
+
+#[test]
+fn a_cluster_ends_before_the_next_one_that_has_its_addresses() {
+    // This capture stops while its connections are open.
+    let faulty = frames_in(&read_capture("captures/faults/problem-no-majority.pcap"));
+    let healthy = frames_in(&read_capture("captures/healthy/v4-kafka-4.4.pcap"));
+    let next_start = faulty[faulty.len() - 1].0 + Duration::from_secs(60);
+    let sequence = [faulty, later(&healthy, next_start - healthy[0].0)].concat();
+
+    let text = report_of_frames(&sequence).to_string();
+    let lines = Vec::from_iter(
+        text.lines()
+            .filter(|line| line.starts_with("Problem") || line.contains("When")),
+    );
+    expect![[r#"
+        Problem 1, last seen: No leader, because voters 3001, 3002 are silent.
+          When     15:59:57 to 16:00:04 (7 s)
+        Problem 2, last seen: 127.0.0.1:9095 refuses all connections, but a controller uses port 9094.
+          When     15:59:46 to 16:00:04 (18 s), 36 times"#]]
+    .assert_eq(&lines.join("\n"));
 }
