@@ -182,8 +182,9 @@ profile_folders() {
     printf '%s\n' "${folders[@]}"
 }
 
-# Wireshark itself changes the file `recent`.
-is_profile_unchanged() { diff --recursive --exclude=recent "$PROFILE" "$1" >/dev/null; }
+# Wireshark itself changes the file `recent`. The diff of BusyBox cannot leave out a file.
+checksums() (cd "$1" >/dev/null && cksum ./* 2>&1 | grep -v '/recent$')
+is_profile_unchanged() { [[ $(checksums "$PROFILE") == "$(checksums "$1")" ]]; }
 
 # --- Removing --------------------------------------------------------------------------------------------------------
 

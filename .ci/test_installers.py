@@ -126,6 +126,12 @@ class Installer:
         self.assertIn("Wireshark does not load the plugin", output)
         self.assertEqual(self.files(), [])
 
+    def test_keeps_the_old_plugin_if_wireshark_does_not_load_the_new_one(self):
+        self.install()
+        self.plugin.write_text("old")
+        self.install(fails=True, BROKEN="yes")
+        self.assertEqual([path.read_text() for path in self.plugin.parent.iterdir()], ["old"])
+
     def test_keeps_a_profile_that_its_user_changed(self):
         self.install()
         (self.profile / "preferences").write_text("mine")
@@ -231,6 +237,9 @@ class Unix(Installer):
     def test_names_a_copy_that_hides_the_new_one(self):
         self.assertIn("another copy of the plugin, /global/kraft.so", self.install(fails=True, OTHER_COPY="/global/kraft.so"))
         self.assertEqual(self.files(), [])
+
+    def test_works_if_cdpath_is_exported(self):
+        self.assertIn("Also installed for Wireshark 9.8", self.install(CDPATH="."))
 
     def test_stops_if_tshark_does_not_run(self):
         self.put_program("tshark", "exit 1")

@@ -83,9 +83,10 @@ has_rust-src() { [[ -d $(rustc --print sysroot 2>/dev/null)/lib/rustlib/src/rust
 
 # Looks where bindgen looks. bindgen also needs clang's own headers, not only the library.
 has_libclang() {
-    [[ -n ${LIBCLANG_PATH:-} ]] || { has_library '.*/libclang\(-[0-9.]+\)?\.so.*' && has_library '.*/clang/[^/]*/include/stddef.h'; }
+    [[ -z ${LIBCLANG_PATH:-} ]] || return 0
+    { has_library '*/libclang.so*' || has_library '*/libclang-[0-9]*.so*'; } && has_library '*/clang/*/include/stddef.h'
 }
-has_library() { [[ -n $(find /usr/lib /usr/lib64 /usr/local/lib -regex "$1" -print -quit 2>/dev/null) ]]; }
+has_library() { [[ -n $(find /usr/lib /usr/lib64 /usr/local/lib -path "$1" -print -quit 2>/dev/null) ]]; }
 
 missing_of() {
     local need

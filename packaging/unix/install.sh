@@ -1,6 +1,7 @@
 #!/bin/sh
 # Installs the Kafka plugin for Wireshark and the command kraftshark on Linux or macOS, or removes them.
 set -eu
+unset CDPATH # it makes cd print the folder
 cd "$(dirname "$0")"
 umask 022 # what is installed for all users must be readable for them
 users_path=$PATH
@@ -93,13 +94,16 @@ install_plugins() {
 Install one of these versions, or look for a newer release of the plugin."
     plugin=$(plugin_for "$version")
     check_not_packaged "$plugin"
+    [ ! -e "$plugin" ] || copy "$plugin" "$plugin.previous"
     copy "plugins/$version/kraft.so" "$plugin"
     loaded=$(loaded_plugin)
     if [ "$loaded" != "$plugin" ]; then
         rm "$plugin"
+        [ ! -e "$plugin.previous" ] || mv "$plugin.previous" "$plugin"
         [ -z "$loaded" ] || stop "Wireshark prefers another copy of the plugin, $loaded. Update or remove that copy."
-        stop "Wireshark does not load the plugin, so it was removed again. If Wireshark gives a reason, it is above."
+        stop "Wireshark does not load the plugin, so it was not installed. If Wireshark gives a reason, it is above."
     fi
+    rm -f "$plugin.previous"
     echo "Installed for Wireshark $version: $plugin"
 
     # After an upgrade, Wireshark only looks in the folder of its new version.
@@ -151,6 +155,8 @@ uninstall_profile() {
 # --- Main ------------------------------------------------------------------------------------------------------------
 
 install_all() {
+    # The new command would hide that of a package.
+    [ "$whose" != Global ] || check_not_packaged /usr/bin/kraftshark
     # The command comes first, because it needs no Wireshark.
     install_command
     command -v tshark >/dev/null ||

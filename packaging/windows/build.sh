@@ -15,13 +15,14 @@ make_glibconfig() {
         -e "s/'\/'/'\\\\\\\\'/; s/\"\/\"/\"\\\\\\\\\"/; s/(SEARCHPATH.*):/\1;/; s/typedef int GPid/typedef void *GPid/"
 }
 
-# The functions that the headers in a folder declare as exported.
-exported_functions() {
+# The functions and variables that the headers in a folder declare as exported.
+exported_symbols() {
     grep --recursive --no-filename --only-matching --null-data --include='*.h' --perl-regexp \
-        '(?m)^\s*WS_DLL_PUBLIC\b[^;(]*?\K\w+(?=\s*\()' "$1" | tr '\0' '\n' | LC_ALL=C sort --unique
+        '(?m)^\s*WS_DLL_PUBLIC\b[^;(]*?\K\w+(?=\s*(\((?!\*)|\[|;))' "$1" | tr '\0' '\n' | LC_ALL=C sort --unique
 }
 
-# The linker must know which DLL has a function. A stub with that name and the functions on standard input is enough:
+# The linker must know which DLL has a symbol. A stub with that name and a function for each name on standard input is enough,
+# because Windows imports a variable like a function, by its address:
 # `import_library wireshark libwireshark.dll`
 import_library() {
     local name=$1 dll=$2
@@ -57,8 +58,8 @@ cross_compile() {
 
 # `build_windows_plugin HEADERS FOLDER/kraft.dll`
 build_windows_plugin() {
-    exported_functions "$1/epan" | import_library wireshark libwireshark.dll
-    exported_functions "$1/wsutil" | import_library wsutil libwsutil.dll
+    exported_symbols "$1/epan" | import_library wireshark libwireshark.dll
+    exported_symbols "$1/wsutil" | import_library wsutil libwsutil.dll
     WIRESHARK_INCLUDE=$OUTPUT/include:$(include_path "$1") WIRESHARK_LIB=$OUTPUT/lib cross_compile "$2" --lib
 }
 

@@ -135,13 +135,15 @@ function Install-Plugin {
         Stop-Here "This is Wireshark $version, but there is only a plugin for Wireshark $($versions -join ' and '). Install one of these versions, or look for a newer release of the plugin."
     }
     Assert-Unused $plugin 'Wireshark'
+    $previous = $null
+    if (Test-Path -LiteralPath $plugin) { $previous = [IO.File]::ReadAllBytes($plugin) }
     Copy-Content $ours $plugin
     # tshark also runs if it cannot load a plugin.
     $output = Read-Tshark '-G plugins'
     $loaded = $output | Where-Object { $_ -match '^kraft\.dll\s.*\t(.*\S)' } | ForEach-Object { $Matches[1] }
     if (-not $loaded) {
-        Remove-Item -LiteralPath $plugin
-        Stop-Here "Wireshark does not load the plugin, so it was removed again.`n$($output -match 'kraft' -join "`n")"
+        if ($previous) { [IO.File]::WriteAllBytes($plugin, $previous) } else { Remove-Item -LiteralPath $plugin }
+        Stop-Here "Wireshark does not load the plugin, so it was not installed.`n$($output -match 'kraft' -join "`n")"
     }
     if ($loaded -ne $plugin) { Write-Host "warning: Wireshark uses another copy of the plugin: $loaded. Remove that copy." -ForegroundColor Yellow }
     Write-Host "Installed for Wireshark ${version}: $plugin"
