@@ -238,6 +238,11 @@ class Unix(Installer):
         self.assertIn("another copy of the plugin, /global/kraft.so", self.install(fails=True, OTHER_COPY="/global/kraft.so"))
         self.assertEqual(self.files(), [])
 
+    def test_names_a_file_that_is_missing_from_the_archive(self):
+        (self.home / "wireshark-kraft/kraftshark").unlink()
+        self.assertIn("kraftshark is missing", self.install(fails=True))
+        self.assertFalse(self.user.exists())
+
     def test_works_if_cdpath_is_exported(self):
         self.assertIn("Also installed for Wireshark 9.8", self.install(CDPATH="."))
 

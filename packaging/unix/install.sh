@@ -23,6 +23,7 @@ stop() {
 
 # Copies only the content: macOS marks downloaded files, and refuses to run or load them. A running program keeps the old file.
 copy() {
+    [ -r "$1" ] || stop "$1 is missing or cannot be read. Unpack the whole archive again, then try again."
     { mkdir -p "${2%/*}" && cat "$1" >"$2.new" && mv -f "$2.new" "$2"; } ||
         stop "$2 cannot be written. Check the permissions of its folder, then try again."
 }
