@@ -156,6 +156,19 @@ unsafe extern "C" fn kraft_on_tls_segment(
     wants_more.unwrap_or(false).into()
 }
 
+/// Reads decrypted data in which the heuristic has found no request, in the first pass.
+///
+/// # Safety
+/// `plaintext` must be [readable](super#pointers-from-c).
+#[unsafe(no_mangle)]
+unsafe extern "C" fn kraft_on_unrecognized_plaintext(plaintext: *const sys::kraft_segment) {
+    with_plugin(|plugin| {
+        // SAFETY: as the caller promises.
+        let plaintext = unsafe { (*plaintext).as_segment() };
+        plugin.analysis.on_unrecognized_plaintext(plaintext.captured);
+    });
+}
+
 /// Reads a DNS message in the first pass.
 ///
 /// # Safety

@@ -121,6 +121,39 @@ fn a_registered_listener_is_read_like_a_listed_port() {
 }
 
 #[test]
+fn another_protocol_at_a_known_server_is_not_said_to_lack_its_secrets() {
+    let http: [&[u8]; 2] = [b"GET / HTTP/1.0\r\n\r\n", b"HTTP/1.0 204 No Content\r\n\r\n"];
+    let redis: [&[u8]; 2] = [b"*1\r\n$4\r\nPING\r\n", b"+PONG\r\n"];
+    for port in [443, 7777] {
+        for (exchange, expected) in [(http, vec![]), (redis, vec![NotReadReason::Undecoded])] {
+            let kafka: [&[u8]; 2] = [&produce::request(9, 1, "web", 10), &produce::response(9, 1, 1)];
+            let mut writer = CaptureWriter::new();
+            for (client, [request, response]) in (CLIENT_PORT..).zip([kafka, exchange]) {
+                let mut connection = writer.open(client, port);
+                writer.send(&mut connection, End::Client, request);
+                writer.send(&mut connection, End::Server, response);
+            }
+            let options = TwinOptions {
+                encrypts_all: true,
+                ..TwinOptions::default()
+            };
+            let twin = TlsTwin::of(&frames_in(&writer.finish()), options);
+            let file = tshark().write("other-plaintext.pcap", &pcap(&twin.frames));
+            let keys = tshark().write("other-plaintext.keys", twin.key_log.as_bytes());
+            let option = format!("tls.keylog_file:{keys}");
+
+            let offline = kraft::Reader::new().file(&file).keys(&keys).report();
+            let plugin = read(&["-r", &file, "-o", &option, "-z", "kraft,json"]);
+            for report in [offline.expect("the capture should be readable"), plugin] {
+                let reasons = Vec::from_iter(report.not_read.iter().map(|item| item.reason));
+                assert_eq!(reasons, expected, "{port}: {report}");
+                assert!(report.notes.is_empty(), "{port}: {:?}", report.notes);
+            }
+        }
+    }
+}
+
+#[test]
 fn a_rejected_certificate_is_reported_on_any_port_with_and_without_keys() {
     for port in [443, 7777, 9090, 9092] {
         let with_keys = with_ports_mapped(&recording("client-certificate-usage"), |own| {

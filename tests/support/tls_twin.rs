@@ -44,6 +44,8 @@ pub struct TwinOptions {
     pub certificate_records: u64,
     /// Whether a server that closes first only sends `close_notify`, so that the first FIN is the client's.
     pub has_close_notify: bool,
+    /// Whether the connections that do not begin with a Kafka request are encrypted, too.
+    pub encrypts_all: bool,
 }
 
 /// One direction of a connection.
@@ -124,7 +126,7 @@ impl TlsTwin {
                 twin.add_encrypted(segment, CLIENT, halves, options);
             } else if let Some(halves) = connections.get_mut(&segment.tcp.destination_port) {
                 twin.add_encrypted(segment, SERVER, halves, options);
-            } else if segment.payload.starts_with(&[0, 0]) {
+            } else if segment.payload.starts_with(&[0, 0]) || (options.encrypts_all && !segment.payload.is_empty()) {
                 let halves = connections.entry(segment.tcp.source_port).or_default();
                 twin.add_handshake(&segment, halves, options);
                 twin.add_encrypted(segment, CLIENT, halves, options);

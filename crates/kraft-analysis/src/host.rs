@@ -1,7 +1,7 @@
 //! Records what only a host knows: what it has decrypted, skipped or evicted, and what its user has said about the bytes.
 
 use kraft_diagnosis::Engine;
-use kraft_net::{Segment, Side};
+use kraft_net::{Segment, Side, starts_with_http_request};
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, NameKind, NameTable, PduId};
 
 use super::Analysis;
@@ -24,6 +24,25 @@ impl Analysis {
     /// Records that the user has named a port of brokers.
     pub fn on_broker_port(&mut self, port: u16) {
         self.state.capture.ports.brokers.push(port);
+    }
+
+    /// Processes plaintext that Wireshark has decrypted from the current segment, and in which it has found no request.
+    /// If the client has sent it, the connection no longer counts as one that cannot be decrypted.
+    pub fn on_unrecognized_plaintext(&mut self, plaintext: &[u8]) {
+        let Some((stream, sender)) = self.current_stream() else {
+            return;
+        };
+        let Some(id) = stream.connection else { return };
+        let connection = self.state.connection_mut(id);
+        if connection.undecrypted().is_none_or(|session| session.client != sender) {
+            return;
+        }
+        if starts_with_http_request(plaintext) {
+            connection.tls.reader.release();
+        } else {
+            // A request may still follow.
+            connection.tls.has_unrecognized_plaintext = true;
+        }
     }
 
     /// Starts a frame with Kafka in the first pass.

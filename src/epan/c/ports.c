@@ -282,8 +282,14 @@ heuristic_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
     const kraft_caller caller = kraft_caller_of(pinfo, data);
     dissector_handle_t *app_handle = kraft_tls_app_handle(&caller, data);
 
-    if (!is_lone_size_prefix(tvb, pinfo) && !is_recognized(tvb, pinfo, &caller))
+    if (!is_lone_size_prefix(tvb, pinfo) && !is_recognized(tvb, pinfo, &caller)) {
+        const kraft_segment plaintext = kraft_segment_of(tvb, NULL);
+
+        /* Otherwise, the analysis would only see the records, and say that their secrets are missing. */
+        if (!PINFO_FD_VISITED(pinfo) && caller.layer == KRAFT_FROM_TLS)
+            kraft_on_unrecognized_plaintext(&plaintext);
         return FALSE;
+    }
     if (caller.layer == KRAFT_FROM_TLS)
         kraft_start_reading_tls_records(pinfo);
     if (app_handle)

@@ -252,7 +252,7 @@ fn alpn_and_a_long_handshake_cost_no_message() {
     let options = TwinOptions {
         alpn: Some("x-events"),
         certificate_records: 40,
-        has_close_notify: false,
+        ..TwinOptions::default()
     };
     let twin = TlsTwin::of(&frames, options);
     let keys = write_file("alpn.keys", &twin.key_log);

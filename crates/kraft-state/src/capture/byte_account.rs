@@ -221,7 +221,8 @@ impl State {
             account.add_unread(reason, count.into(), 0, example);
             gravest.get_or_insert(reason);
         }
-        if gravest.is_none() && outcome.is_some_and(|it| it.has_skipped) {
+        let is_unrecognized = connection.tls.has_unrecognized_plaintext && connection.client.is_none();
+        if gravest.is_none() && (is_unrecognized || outcome.is_some_and(|it| it.has_skipped)) {
             account.add_unread(UnreadReason::Unrecognized, 1, 0, example);
             return Some(UnreadReason::Unrecognized);
         }

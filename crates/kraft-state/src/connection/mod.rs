@@ -202,9 +202,9 @@ impl Connection {
         self.client.is_some() && !self.tls.is_decrypted
     }
 
-    /// The TLS session, or `None` if the connection has no TLS or if requests were decrypted.
+    /// The TLS session, or `None` if the connection has no TLS or if data of the client was decrypted.
     pub fn undecrypted(&self) -> Option<&TlsSession> {
-        if self.client.is_some() {
+        if self.client.is_some() || self.tls.has_unrecognized_plaintext {
             return None;
         }
         self.tls.reader.session()

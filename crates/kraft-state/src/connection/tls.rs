@@ -13,6 +13,8 @@ pub struct Encryption {
     pub reader: TlsReader,
     /// Whether the messages were decrypted from TLS.
     pub is_decrypted: bool,
+    /// Whether Wireshark has decrypted data of the client that it did not recognize as a request.
+    pub has_unrecognized_plaintext: bool,
     /// Whether decryption still works, indexed by sender.
     pub decryption: [DecryptionStatus; 2],
     /// The number of bytes that were decrypted, indexed by sender. Wireshark passes the bytes of an incomplete message
