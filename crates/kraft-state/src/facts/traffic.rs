@@ -4,14 +4,14 @@
 //! but Wireshark fills a table in a later pass when the user opens it or changes its filter.
 
 use foldhash::HashMap;
-use kraft_protocol::bytes::{FoundValue, StructView};
+use kraft_protocol::bytes::{FieldIndex, FoundValue, StructView};
 use kraft_protocol::decode::Codec;
 use kraft_protocol::decode::records::batch_checksums;
 use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::{FETCH_REQUEST, FIND_COORDINATOR_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, truncate_name};
-use kraft_protocol::views::Body;
+use kraft_protocol::views::{Body, DataMessage, View};
 use smallvec::SmallVec;
 
 use super::errors::{ResponseError, ResponseErrors};
@@ -167,8 +167,10 @@ impl MessageTraffic {
     ) -> MessageTraffic {
         let mut traffic = MessageTraffic::default();
         if message.id == FETCH_REQUEST.id {
-            traffic.fetch_config = FetchConfig::read(*view);
-            traffic.named_topics = requested_topics(view, names);
+            let index = FieldIndex::new(view);
+            let request = view.indexed(&index);
+            traffic.fetch_config = FetchConfig::read(request);
+            traffic.named_topics = requested_topics(request, names);
             return traffic;
         }
         traffic.group = GroupRequest::read(*view).map(|request| names.intern(NameKind::Group, request.group));
@@ -275,12 +277,14 @@ fn counted_topic(id_or_name: &FoundValue, names: &NameTable) -> Option<Name> {
     }
 }
 
-/// The topics that a Fetch request lists.
-fn requested_topics(request: &StructView, names: &NameTable) -> SmallVec<[Name; 2]> {
-    let partitions = read_partitions(*request);
-    let by_topic = partitions.chunk_by(|one, next| one.topic.at == next.topic.at);
-    by_topic
-        .filter_map(|of_topic| counted_topic(&of_topic[0].topic, names))
+/// The topics of which a Fetch request lists partitions.
+fn requested_topics(request: StructView, names: &NameTable) -> SmallVec<[Name; 2]> {
+    let Some(request) = request.cast::<DataMessage>() else {
+        return SmallVec::new();
+    };
+    let topics = request.topics().filter(|topic| topic.partitions().next().is_some());
+    topics
+        .filter_map(|topic| counted_topic(&topic.topic_id_field().or_else(|| topic.name_field())?, names))
         .collect()
 }
 
