@@ -464,6 +464,7 @@ fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
         -27442,9,21	-27442,9,21
     "#]]
     .assert_eq(&codes);
+    assert!(count("kraft.member and kraft.error_code !== 0") > 0);
     assert_eq!(count("kraft.error_code !== 0 and not kraft.error"), 0);
 }
 

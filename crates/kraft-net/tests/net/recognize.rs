@@ -387,7 +387,8 @@ fn unknown_key(_: &Registration, mut bytes: Vec<u8>, random: &mut Random) -> Opt
 }
 
 fn unknown_version(_: &Registration, mut bytes: Vec<u8>, random: &mut Random) -> Option<Vec<u8>> {
-    let version = 7 + random.below(usize::from(u16::MAX) - 6) as u16;
+    // Up to three versions after the newest known one are decoded with its layout.
+    let version = 8 + random.below(usize::from(u16::MAX) - 7) as u16;
     bytes[6..8].copy_from_slice(&version.to_be_bytes());
     Some(bytes)
 }
