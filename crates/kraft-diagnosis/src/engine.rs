@@ -286,7 +286,18 @@ impl Engine {
         if is_later { window.add(failure, length) } else { None }
     }
 
-    /// Puts a changed episode back after it was [discarded](Engine::discard).
+    /// Replaces an episode with a changed copy, which may have another key.
+    pub(crate) fn replace(&mut self, original: &Rc<Episode>, changed: Episode) {
+        let store = if changed.is_open() { &self.open } else { &self.past };
+        let in_its_place = store.get(changed.component, &changed.failure);
+        // A removal moves all later episodes of the component, which may have thousands.
+        if in_its_place.is_none_or(|episode| !Rc::ptr_eq(episode, original)) {
+            self.discard(original);
+        }
+        self.restore(Rc::new(changed));
+    }
+
+    /// Stores a changed episode, in place of the one with its key if there is one.
     pub(crate) fn restore(&mut self, episode: Rc<Episode>) {
         if episode.is_open() {
             self.open.insert(episode);

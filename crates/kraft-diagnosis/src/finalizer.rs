@@ -87,15 +87,16 @@ impl<'a> Finalizer<'a> {
     /// Lets a check change the words, causes and circumstances of the open and past episodes with these symptoms, and
     /// of each of their periods. The closure returns whether to keep the episode or period.
     pub(crate) fn revise(&mut self, symptoms: &[&Rule], revise: impl Fn(&mut Episode, &Engine) -> bool) {
-        for mut episode in self.with_symptoms(symptoms) {
-            self.engine.discard(&episode);
-            let sum = Rc::make_mut(&mut episode);
+        for original in self.with_symptoms(symptoms) {
+            let mut sum = Episode::clone(&original);
             sum.parts.retain_mut(|part| {
                 part.causes = self.engine.causes_during(&sum.causes, part.extent());
                 revise(part, &self.engine)
             });
-            if revise(sum, &self.engine) {
-                self.engine.restore(episode);
+            if revise(&mut sum, &self.engine) {
+                self.engine.replace(&original, sum);
+            } else {
+                self.engine.discard(&original);
             }
         }
     }
