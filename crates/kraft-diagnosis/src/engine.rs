@@ -212,6 +212,7 @@ impl Engine {
 
     /// Adds a failure to its episode, or opens one. The episode is outside the store until it is [kept](Engine::keep).
     pub(crate) fn take_episode(&mut self, component: Component, failure: Failure, clock: &CaptureClock) -> Rc<Episode> {
+        self.open.switch_cluster(component, &failure);
         if let Some(mut episode) = self.open.take(component, &failure) {
             // `max_gap` only applies while an episode is still counting attempts toward its finding. Once it has that
             // finding, no gap ends it.
@@ -253,10 +254,11 @@ impl Engine {
         self.spare = Some(episode);
     }
 
-    /// Closes the merged past episodes with the key of `later`, so that `later` is not merged into them, if it comes
+    /// Sets aside the merged past episodes with the key of `later`, so that `later` is not merged into them, if it comes
     /// much later and either side was long. `length` is the length of `later`. Merging would give an outage the text,
     /// cause and time of a brief failure that is hours away.
     pub(crate) fn close_past(&mut self, later: &Episode, length: TimeDelta) {
+        self.past.switch_cluster(later.component, &later.failure);
         let Some(earlier) = self.past.get(later.component, &later.failure) else {
             return;
         };
@@ -266,10 +268,7 @@ impl Engine {
         let is_long = length.max(earlier.longest_span()) >= MIN_OUTAGE_TIME;
         let would_blur = is_long && earlier.has_max_parts() && earlier.is_quiet_until(&later.failure);
         if (has_lasted && is_far) || would_blur {
-            let mut closed = Episode::clone(earlier);
-            self.past.remove(&closed);
-            closed.failure.closed_as = Some(closed.number);
-            self.past.insert(Rc::new(closed));
+            self.past.set_aside(later.component, &later.failure);
         }
     }
 

@@ -91,7 +91,7 @@ pub struct Failure {
     pub(crate) detail: Detail,
     /// Tells apart the episodes that the same success ends.
     pub(crate) variant: FindingKey,
-    /// Set once no later episode may be merged into this past one. The value is the episode's number, which gives it a
+    /// Set while later failures are not merged into the episode. The value is the episode's number, which gives it a
     /// key of its own in the store.
     pub(crate) closed_as: Option<u32>,
     /// The SASL user of a client, if it is known. A success of another user does not end the episode.
@@ -554,6 +554,11 @@ impl Failure {
         }
     }
 
+    /// Whether the failure is known to be in another cluster than this one, which is `None` if it is unknown.
+    pub(crate) fn is_of_other_cluster(&self, cluster: Option<ClusterKey>) -> bool {
+        self.seen_in.zip(cluster).is_some_and(|(own, other)| own != other)
+    }
+
     /// Whether a success of this SASL user says anything about the failure.
     pub(crate) fn may_be_of_user(&self, user: Option<Name>) -> bool {
         self.user.zip(user).is_none_or(|(own, other)| own == other)
@@ -677,7 +682,10 @@ impl Episode {
 
     /// The cluster of the latest failure, if it involves a node or a host.
     pub(crate) fn cluster(&self, state: &State) -> Option<ClusterKey> {
-        self.failure.attributes.cluster_of(self.component, state)
+        let attributes = &self.failure.attributes;
+        // By now, the server's address may belong to another cluster.
+        let known = attributes.with(self.component).cluster.or(self.failure.seen_in);
+        known.or_else(|| attributes.cluster_of(self.component, state))
     }
 
     /// The frame at which the episode is judged: the [end of its cluster](State::end_of). Only call this at the end of the

@@ -9,7 +9,6 @@ use super::component::{Component, ComponentKind, Status};
 use super::finding::FindingOrigin;
 use super::group::EntryGroup;
 use super::problems::JudgedEpisode;
-use super::rule::Blame;
 use super::sentence::{Argument, Certainty};
 
 /// The address and the node at which a problem shows, as far as they are known.
@@ -132,9 +131,7 @@ impl Links {
         if problem.is_outage() || (problem.is_unexplained_wait() && problem.status <= Status::Warning) {
             self.disturbs.extend(server);
         }
-        // A retry may do damage because its server has delayed the first attempt.
-        let is_retry = problem.is_damage() && problem.episode.failure.symptom.blame == Blame::Consequence;
-        if problem.is_unexplained_wait() || is_retry {
+        if problem.may_follow_from_its_server() {
             self.depends_on.extend(node);
             self.depends_on.extend(server);
         }

@@ -143,6 +143,12 @@ impl JudgedEpisode {
         is_wait && self.headline.finding.certainty() == Certainty::Symptom
     }
 
+    /// Whether a fault of the problem's server would explain it. Damage keeps that link even if it has a cause of its own,
+    /// because such a cause only says why the fault was harmful.
+    pub(crate) fn may_follow_from_its_server(&self) -> bool {
+        self.is_unexplained_wait() || (self.is_damage() && self.episode.failure.symptom.blame == Blame::Consequence)
+    }
+
     /// Whether a server has rejected a client for another reason than being unavailable.
     pub(crate) fn is_rejection(&self) -> bool {
         let is_rejected = self
@@ -163,9 +169,9 @@ impl JudgedEpisode {
     pub fn cluster(&self, state: &State) -> Option<ClusterKey> {
         let origin = &self.headline.origin;
         let of_finding = || origin.attributes.cluster_of(origin.component, state);
-        match (self.component, self.server()) {
+        match (self.component, self.server(), self.episode.failure.seen_in) {
             // A client may use several clusters.
-            (Component::Client(client, _), Some(server)) => Some(state.cluster_on_path(client.host, server)),
+            (Component::Client(client, _), Some(server), None) => Some(state.cluster_on_path(client.host, server)),
             _ => self.episode.cluster(state).or_else(of_finding),
         }
     }

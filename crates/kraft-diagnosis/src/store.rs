@@ -6,7 +6,7 @@ use foldhash::HashMap;
 use kraft_protocol::util::{NameTable, OrderBy};
 
 use super::component::Component;
-use super::episode::{Detail, Episode, Failure};
+use super::episode::{Detail, Episode, Failure, Persistence};
 
 /// The episodes of each component, sorted by detail and variant. A copy shares them until they change.
 #[derive(Clone, Debug, Default)]
@@ -72,6 +72,39 @@ impl EpisodeStore {
         let episode = episodes.remove(search(episodes, failure).ok()?);
         self.len -= episode.weight();
         Some(episode)
+    }
+
+    /// Gives the episode that a failure belongs to a key of its own, so that the failure starts another one.
+    pub(crate) fn set_aside(&mut self, component: Component, failure: &Failure) {
+        if let Some(mut episode) = self.take(component, failure) {
+            Rc::make_mut(&mut episode).failure.closed_as = Some(episode.number);
+            self.insert(episode);
+        }
+    }
+
+    /// Keeps a failure from being merged with those of another cluster, which may have had the same addresses and client
+    /// ids. The episode of that cluster is set aside, and one of the failure's own cluster takes its place again.
+    ///
+    /// Damage stays in one episode. Its status does not depend on its length, and its expert items must be the same if
+    /// no report is prepared, in which case it has no episode.
+    pub(crate) fn switch_cluster(&mut self, component: Component, failure: &Failure) {
+        if failure.persistence() == Persistence::Damage {
+            return;
+        }
+        let current = self.get(component, failure);
+        if !current.is_some_and(|episode| episode.failure.is_of_other_cluster(failure.seen_in)) {
+            return;
+        }
+        self.set_aside(component, failure);
+
+        let identity = |it: &Failure| (it.symptom, it.variant, it.user, it.seen_in);
+        let mut episodes = self.of_detail(component, failure.detail).iter();
+        let own = episodes.rfind(|episode| identity(&episode.failure) == identity(failure));
+        if let Some(mut episode) = own.cloned() {
+            self.take(component, &episode.failure);
+            Rc::make_mut(&mut episode).failure.closed_as = None;
+            self.insert(episode);
+        }
     }
 
     /// Removes an episode for good.

@@ -224,6 +224,11 @@ impl<F: Default> InFlightRequests<F> {
         self.pending.is_empty()
     }
 
+    /// What was kept of each pending request, for updating.
+    pub fn facts_mut(&mut self) -> impl Iterator<Item = &mut F> {
+        self.pending.values_mut().map(|exchange| &mut exchange.fact)
+    }
+
     /// The PDUs of the pending requests, sorted by correlation id.
     pub fn requests(&self) -> impl Iterator<Item = PduId> {
         self.pending.keys().map(|(_, request)| *request)

@@ -81,7 +81,7 @@ pub use departed::ClientsAndGroups;
 pub use endpoint::advertised::AdvertisedBroker;
 pub use endpoint::hosts::{HostFacts, HostSet};
 pub use endpoint::lookups::LookupSeries;
-pub use endpoint::server::{Server, ServerKind, is_ipv6};
+pub use endpoint::server::{AcceptedCluster, Server, ServerKind, is_ipv6};
 pub use endpoint::survey::{ClientAndServer, FailedHandshakes, SurveyedSegment};
 pub use endpoint::unidentified::{
     TlsHint, UnidentifiedTls, has_assumed_port, may_be_peer_name, may_be_sought, may_be_sought_name, tls_servers,

@@ -33,7 +33,7 @@ pub(crate) fn record_topic_names(message: StructView, pdu: PduId, state: &mut St
             continue;
         }
         state.names.record_topic_name(id, topic, pdu);
-        state.partitions.topic_ids.record(topic, id, state.now);
+        state.partitions.lifetimes.record_id(topic, id, state.now);
     }
 }
 

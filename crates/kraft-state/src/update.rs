@@ -6,7 +6,6 @@ use kraft_protocol::views::{AlterPartitionResponse, AnyMessage, Body, ProduceReq
 
 use super::State;
 use super::partition::replicas::{IsrReport, IsrSource};
-use super::partition::topic::DELETED_TOPIC_ERRORS;
 use super::topic_names::merge_named_topics;
 use crate::client::update_client;
 use crate::cluster::{update_broker, update_log, update_quorum};
@@ -49,10 +48,7 @@ pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     if let Some(request) = facts.message.cast::<ProduceRequest>() {
         return RequestInfo::Produce(ProduceInfo::read(request, facts, &state.names));
     }
-    let has_deleted_topic_error = facts.errors.with_code(DELETED_TOPIC_ERRORS).next().is_some();
-    if facts.kind.id == DELETE_TOPICS_RESPONSE.id || has_deleted_topic_error {
-        state.cluster_view_mut(facts.connection).topic_deleted_at = facts.now;
-    }
+    state.record_deletions(facts);
 
     for error in facts.errors.with_code(&[NOT_LEADER, NOT_COORDINATOR]) {
         apply_redirect(facts, error, state);

@@ -27,7 +27,9 @@ static OF_ATTEMPTS: [&Rule; 7] = [
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     // A broker may come back at another address. Its clients take a moment to learn that.
     out.resolve(&[&CANNOT_CONNECT], |episode, state| {
-        let moved_at = episode.server().and_then(|server| state.move_of_broker_at(server));
+        let moved_at = episode
+            .server()
+            .and_then(|server| state.move_of_broker_at(episode.failure.seen_in, server));
         moved_at.is_some_and(|time| episode.failure.last.at.time - time < MIN_SUSTAINED_TIME)
     });
 

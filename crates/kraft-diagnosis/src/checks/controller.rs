@@ -229,13 +229,13 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
         other => other.quorum_request().and_then(|request| request.cluster),
     };
     let accepted = state.endpoints.servers.get(server).cluster;
-    let cause = match (requested, accepted) {
-        (Some(cluster), Some((known, _))) if cluster == known => say!(
+    let cause = match (requested, accepted.map(|accepted| accepted.id)) {
+        (Some(cluster), Some(known)) if cluster == known => say!(
             "Controller {server} rejects cluster id {cluster}, which it accepted before",
             server,
             cluster
         ),
-        (Some(cluster), Some((known, _))) => say!(
+        (Some(cluster), Some(known)) => say!(
             "Controller {server} belongs to another cluster: it has the id {known}, not {cluster}",
             server,
             known,
@@ -251,7 +251,7 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
     let remedy = storage::for_wrong_cluster(requested.map(|id| state.cluster_key(id)), state);
     WRONG_CLUSTER
         .at(range, cause, remedy)
-        .citing(accepted.map(|(_, pdu)| pdu))
+        .citing(accepted.map(|accepted| accepted.evidence))
 }
 
 fn not_controller(context: &Context, range: ByteRange) -> Finding {

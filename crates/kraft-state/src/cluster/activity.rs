@@ -52,6 +52,12 @@ pub(crate) struct Activities {
     pub(crate) ends: OnceCell<HashMap<ClusterKey, FrameRef>>,
 }
 
+/// A connection, as far as it tells when its cluster has ended.
+struct ClusterConnection {
+    cluster: ClusterKey,
+    is_over: bool,
+}
+
 impl State {
     /// The latest responses and failures in a cluster.
     pub fn activity_in(&self, cluster: ClusterKey) -> ClusterActivity {
@@ -100,7 +106,7 @@ impl State {
 
         let mut running = HashSet::default();
         for connection in self.connections() {
-            let (cluster, is_over) = self.cluster_of_connection(connection);
+            let ClusterConnection { cluster, is_over } = self.cluster_of_connection(connection);
             if !is_over {
                 running.insert(cluster);
             } else if let Some(last) = self.last_frame_of(connection) {
@@ -119,20 +125,25 @@ impl State {
     /// A new cluster may use the addresses of an old one, and is taken for that until a message shows its id. So at such
     /// an address, only the connections that have named the old cluster count for it. They are over, even if the capture
     /// has missed their close.
-    fn cluster_of_connection(&self, connection: &Connection) -> (ClusterKey, bool) {
+    fn cluster_of_connection(&self, connection: &Connection) -> ClusterConnection {
         let server = connection.endpoints[connection.likely_client().other() as usize];
         let key_of = |id| self.key_for_id(id, server.host);
-        let named = connection.session.cluster.map(key_of);
+        let named = connection
+            .parties
+            .named_cluster()
+            .or(connection.session.cluster)
+            .map(key_of);
         let assumed = connection.parties.cluster().map(key_of);
         match assumed.and_then(|former| self.successor_at(server, former)) {
             Some(successor) => {
                 let cluster = named.unwrap_or(successor);
-                (cluster, cluster != successor || connection.is_closed())
+                let is_over = cluster != successor || connection.is_closed();
+                ClusterConnection { cluster, is_over }
             }
-            None => {
-                let cluster = named.or(assumed).unwrap_or_else(|| self.cluster_at(server));
-                (cluster, connection.is_closed())
-            }
+            None => ClusterConnection {
+                cluster: named.or(assumed).unwrap_or_else(|| self.cluster_at(server)),
+                is_over: connection.is_closed(),
+            },
         }
     }
 

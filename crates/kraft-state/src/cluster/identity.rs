@@ -11,6 +11,7 @@ use super::key::{ClusterKey, NodeId};
 use super::quorum::Quorum;
 use crate::State;
 use crate::endpoint::hosts::HostSet;
+use crate::endpoint::server::AcceptedCluster;
 use crate::facts::{Facts, HeartbeatRequest, raft_node_id};
 
 /// The keys of clusters.
@@ -187,7 +188,7 @@ impl State {
     }
 
     /// Treats the sender of a connection's first heartbeat as part of a separate cluster if it may not belong to the
-    /// server's cluster. That is the case if the server has accepted several cluster ids, or if the same broker id
+    /// server's cluster. That is the case if the server serves several clusters, or if the same broker id
     /// already has a live session with another broker epoch.
     pub(crate) fn separate_namesake(&mut self, heartbeat: &HeartbeatRequest, server: Endpoint) {
         if self.cluster.keys.by_name.contains_key(&heartbeat.cluster) {
@@ -210,11 +211,19 @@ impl State {
     }
 
     /// Records that a server has accepted the cluster id in the request of a node. `evidence` is a PDU of that exchange.
-    pub(super) fn record_accepted_cluster(&mut self, id: Name, address: Endpoint, evidence: PduId) {
-        let server = self.endpoints.servers.all.entry(address);
-        let previous = server.cluster.replace((id, evidence));
-        server.has_several_clusters |= previous.is_some_and(|(previous, _)| previous != id);
-        self.record_confirmed_cluster(id, address);
+    pub(super) fn record_accepted_cluster(&mut self, id: Name, response: &Facts, evidence: PduId) {
+        let server = self.endpoints.servers.all.entry(response.server);
+        let previous = server.cluster.replace(AcceptedCluster {
+            id,
+            evidence,
+            connection: response.connection,
+        });
+        // Otherwise, a new cluster has taken over the address.
+        let is_shared = previous.is_some_and(|it| it.id != id && !self.connection(it.connection).is_closed());
+        if is_shared {
+            self.endpoints.servers.all.entry(response.server).has_several_clusters = true;
+        }
+        self.record_confirmed_cluster(id, response.server);
     }
 
     /// Records a cluster id that a server has given or accepted.

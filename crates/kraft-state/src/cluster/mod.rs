@@ -59,6 +59,8 @@ pub struct ClusterState {
     pub(crate) activities: Activities,
     /// The broker that has last registered each address, and that request. Host names other than localhost are not included.
     pub(crate) listeners: Cache<Endpoint, (NodeId, PduId), MAX_CLUSTERS>,
+    /// The entries of `listeners` that a broker of another cluster has replaced.
+    former_listeners: Cache<(ClusterKey, Endpoint), (NodeId, PduId), MAX_CLUSTERS>,
     /// The metadata snapshots that are being fetched.
     pub snapshots: SnapshotReassembler,
     /// The brokers and their processes.
@@ -179,15 +181,34 @@ impl State {
         self.cluster.brokers.all.entry(self.node_in(cluster, id))
     }
 
-    /// The time at which the broker with this listener seems to have exited without a controlled shutdown.
-    pub fn exit_of_broker_at(&self, address: Endpoint) -> Option<Timestamp> {
-        let (node, _) = self.cluster.listeners.get(&address)?;
-        Some(self.cluster.brokers.all.get(node)?.disconnected?.time)
+    /// Records that a broker has listed an address in a registration `request`.
+    fn record_listener(&mut self, address: Endpoint, broker: NodeId, request: PduId) {
+        let all = &mut self.cluster;
+        let previous = all.listeners.get(&address).copied();
+        if let Some(former @ (node, _)) = previous.filter(|(node, _)| node.cluster != broker.cluster) {
+            all.former_listeners.insert((node.cluster, address), former);
+        }
+        all.former_listeners.remove(&(broker.cluster, address));
+        all.listeners.insert(address, (broker, request));
     }
 
-    /// The time at which the broker that had this listener was first accepted without it.
-    pub fn move_of_broker_at(&self, address: Endpoint) -> Option<Timestamp> {
-        let &(node, listed_in) = self.cluster.listeners.get(&address)?;
+    /// The broker that has last registered an address, and that request. A broker of `cluster` is preferred.
+    fn listener_in(&self, cluster: Option<ClusterKey>, address: Endpoint) -> Option<(NodeId, PduId)> {
+        let former = cluster.and_then(|cluster| self.cluster.former_listeners.get(&(cluster, address)));
+        former.or_else(|| self.cluster.listeners.get(&address)).copied()
+    }
+
+    /// The time at which the broker with this listener seems to have exited without a controlled shutdown. `cluster` is
+    /// the one that had the address at the time in question, if that is known.
+    pub fn exit_of_broker_at(&self, cluster: Option<ClusterKey>, address: Endpoint) -> Option<Timestamp> {
+        let (node, _) = self.listener_in(cluster, address)?;
+        Some(self.cluster.brokers.all.get(&node)?.disconnected?.time)
+    }
+
+    /// The time at which the broker that had this listener was first accepted without it. `cluster` is as in
+    /// [`exit_of_broker_at`](Self::exit_of_broker_at).
+    pub fn move_of_broker_at(&self, cluster: Option<ClusterKey>, address: Endpoint) -> Option<Timestamp> {
+        let (node, listed_in) = self.listener_in(cluster, address)?;
         let later = self
             .cluster
             .brokers

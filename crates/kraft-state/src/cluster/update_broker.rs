@@ -77,13 +77,8 @@ fn record_listeners(facts: &Facts, broker: NodeId, state: &mut State) {
                 .registered
                 .record(broker.id, host, port, facts.pdu_ref(), &state.names);
             if let Some(address) = address_of(host, facts.is_local) {
-                state.cluster.listeners.insert(
-                    Endpoint {
-                        host: state.names.host(address),
-                        port,
-                    },
-                    (broker, facts.id),
-                );
+                let host = state.names.host(address);
+                state.record_listener(Endpoint { host, port }, broker, facts.id);
             }
 
             /// The IP address of a listener's host. Localhost is only that of the capture if the registration `is_local`.
@@ -169,8 +164,22 @@ pub(crate) fn on_registration_response(facts: &Facts, response: BrokerRegistrati
             epoch,
             origin: registration.origin,
         };
-        state.record_accepted_cluster(registration.cluster, facts.server, accepted.request);
+        state.record_accepted_cluster(registration.cluster, facts, accepted.request);
+        take_over_listeners(registration.cluster, accepted.request, state);
         record_acceptance(registration, accepted, facts.pdu_ref(), state);
+    }
+}
+
+/// Records that the listeners in an accepted `request` no longer lead to an earlier cluster that had these addresses.
+fn take_over_listeners(cluster: Name, request: PduId, state: &mut State) {
+    let newest_first = state.cluster.listeners.iter().rev();
+    let addresses: Vec<_> = newest_first
+        .take_while(|(_, (_, listed_in))| *listed_in >= request)
+        .filter(|(_, (_, listed_in))| *listed_in == request)
+        .map(|(address, _)| address)
+        .collect();
+    for address in addresses {
+        state.forget_former_cluster(address, cluster);
     }
 }
 

@@ -117,7 +117,7 @@ impl QuorumUpdater<'_> {
 
         if let Some(cluster) = request.cluster {
             if CLUSTER_ID_ACCEPTED.contains(&self.message.error) {
-                self.state.record_accepted_cluster(cluster, facts.server, facts.id);
+                self.state.record_accepted_cluster(cluster, facts, facts.id);
             }
         }
         self.state

@@ -74,7 +74,9 @@ impl SentClientId {
 /// The id of a server's cluster, and how certain it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClusterEvidence {
-    /// A response shows that the server is in this cluster.
+    /// A Metadata response on this connection has this id.
+    Named(Name),
+    /// A response on another connection shows that the server is in this cluster.
     Confirmed(Name),
     /// The client has bootstrapped from this cluster, and from no other.
     Assumed(Name),
@@ -84,7 +86,7 @@ impl ClusterEvidence {
     /// The cluster id.
     pub(crate) const fn id(self) -> Name {
         match self {
-            ClusterEvidence::Confirmed(id) | ClusterEvidence::Assumed(id) => id,
+            ClusterEvidence::Named(id) | ClusterEvidence::Confirmed(id) | ClusterEvidence::Assumed(id) => id,
         }
     }
 }
@@ -102,7 +104,18 @@ impl Parties {
 
     /// Whether a response has shown the cluster of the server.
     pub(crate) fn has_confirmed_cluster(&self) -> bool {
-        matches!(self.clusters.last(), Some(ClusterEvidence::Confirmed(_)))
+        matches!(
+            self.clusters.last(),
+            Some(ClusterEvidence::Named(_) | ClusterEvidence::Confirmed(_))
+        )
+    }
+
+    /// The cluster id in the last Metadata response on this connection.
+    pub(crate) fn named_cluster(&self) -> Option<Name> {
+        match self.clusters.last()? {
+            ClusterEvidence::Named(id) => Some(id),
+            ClusterEvidence::Confirmed(_) | ClusterEvidence::Assumed(_) => None,
+        }
     }
 
     /// Evicts the values that had already been replaced at `oldest`.

@@ -16,8 +16,7 @@ pub enum SaslTurn {
 /// The identities and capabilities that the two sides of a connection have announced.
 #[derive(Clone, Debug, Default)]
 pub struct Session {
-    /// The cluster id in the last registration or Metadata response on the connection, or else in the first request
-    /// that had one.
+    /// The cluster id that the client claims: in its last registration, or else in the first request that had one.
     pub(crate) cluster: Option<Name>,
     /// The `node.id` of the server.
     pub(crate) node: Option<i32>,

@@ -5,16 +5,14 @@
 use kraft_protocol::schema::messages::{
     FETCH_REQUEST, FIND_COORDINATOR_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
 };
-use kraft_protocol::util::{
-    BoundedMap, ConnectionId, Endpoint, Name, NameOrigin, PduId, PduRef, Timestamp, is_loopback,
-};
+use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, NameOrigin, PduId, PduRef, is_loopback};
 use kraft_protocol::views::MetadataResponse;
 
 use crate::State;
 use crate::capture::gaps::Senders;
 use crate::connection::parties::ClusterEvidence;
 use crate::endpoint::EndpointState;
-use crate::facts::{ClientKey, TopicPartition, metadata};
+use crate::facts::{ClientKey, RequestInfo, TopicPartition, metadata};
 
 /// The maximum number of clusters that have a [`ClusterView`].
 const MAX_CLUSTERS: usize = 100;
@@ -36,8 +34,6 @@ pub struct ClusterView {
     pub has_transaction_coordinator: bool,
     /// Whether any client has got a successful Produce or Fetch response.
     pub has_traffic: bool,
-    /// The time of the last message that hinted at a deleted topic. A recreated topic starts again at offset 0.
-    pub topic_deleted_at: Timestamp,
     /// Whether a broker has responded from an address that it does not advertise, as with host names or NAT.
     has_other_addresses: bool,
 }
@@ -50,7 +46,6 @@ impl ClusterView {
         self.has_group_coordinator |= other.has_group_coordinator;
         self.has_transaction_coordinator |= other.has_transaction_coordinator;
         self.has_traffic |= other.has_traffic;
-        self.topic_deleted_at = self.topic_deleted_at.max(other.topic_deleted_at);
     }
 }
 
@@ -88,7 +83,7 @@ impl EndpointState {
     /// Metadata response that advertises its IP address. Returns `None` if there is no such message.
     pub fn cluster_of_server(&self, address: Endpoint) -> Option<Name> {
         let server = self.servers.all.get(&address);
-        let own = server.and_then(|server| server.metadata_cluster.or(server.cluster.map(|(id, _)| id)));
+        let own = server.and_then(|server| server.metadata_cluster.or(server.cluster.map(|accepted| accepted.id)));
         own.or_else(|| self.clusters.advertisers.get(&address).copied())
     }
 
@@ -128,12 +123,8 @@ impl State {
         else {
             return;
         };
-        let connection = self.connection_mut(id);
-        connection.session.cluster = Some(cluster);
-        connection
-            .parties
-            .clusters
-            .set(response.pdu, ClusterEvidence::Confirmed(cluster));
+        let evidence = &mut self.connection_mut(id).parties.clusters;
+        let is_news = evidence.set(response.pdu, ClusterEvidence::Named(cluster));
         self.confirm_names(server, cluster, response);
         self.endpoints.servers.all.entry(server).metadata_cluster = Some(cluster);
         self.record_confirmed_cluster(cluster, server);
@@ -166,6 +157,33 @@ impl State {
         if separation.is_some_and(|separation| separation.pdu == response.pdu) {
             self.set_name_origin(id, response.pdu, METADATA_REQUEST.key);
             self.restore_commits();
+        }
+        if is_news {
+            self.move_lookups_to(cluster, id);
+        }
+    }
+
+    /// Gives the pending lookups of a connection their names in `cluster`. The Java client sends FindCoordinator
+    /// before its first Metadata response has arrived.
+    fn move_lookups_to(&mut self, cluster: Name, id: ConnectionId) {
+        let mut exchanges = std::mem::take(&mut self.connection_mut(id).exchanges);
+        for request in exchanges.facts_mut() {
+            if let RequestInfo::Lookup(key) = &mut request.info {
+                *key = self.names.name_in(cluster, *key);
+            }
+        }
+        self.connection_mut(id).exchanges = exchanges;
+    }
+
+    /// Forgets the cluster of an address at which a broker of another one has been accepted.
+    pub(crate) fn forget_former_cluster(&mut self, address: Endpoint, cluster: Name) {
+        let former = self.endpoints.cluster_of_server(address);
+        if former.is_none_or(|former| former == cluster) {
+            return;
+        }
+        self.endpoints.clusters.advertisers.remove(&address);
+        if let Some(server) = self.endpoints.servers.all.get_mut(&address) {
+            server.metadata_cluster = None;
         }
     }
 
@@ -228,7 +246,9 @@ impl State {
             ..NameOrigin::default()
         };
         match connection.parties.clusters.at(pdu) {
-            Some(ClusterEvidence::Confirmed(cluster)) => origin.cluster = Some(cluster),
+            Some(ClusterEvidence::Named(cluster) | ClusterEvidence::Confirmed(cluster)) => {
+                origin.cluster = Some(cluster);
+            }
             // A client may bootstrap from a new cluster with these requests.
             _ if key == METADATA_REQUEST.key || key == FIND_COORDINATOR_REQUEST.key => {}
             assumed => {

@@ -1,7 +1,9 @@
 //! The state of the addresses at which Kafka listens, or at which clients look for it.
 
 use kraft_net::ports::{is_common_broker_port, is_common_controller_port, is_variant_of, may_be_typo_of};
-use kraft_protocol::util::{BoundedMap, Cache, Endpoint, FrameRef, Name, NameTable, PduId, Timestamp, is_loopback};
+use kraft_protocol::util::{
+    BoundedMap, Cache, ConnectionId, Endpoint, FrameRef, Name, NameTable, PduId, Timestamp, is_loopback,
+};
 
 use crate::State;
 use crate::cluster::quorum_node::QuorumNodeId;
@@ -50,10 +52,9 @@ pub struct Server {
     pub has_failed_after_response: bool,
     /// Whether the server has responded on a connection that began with a PROXY protocol header.
     pub accepts_proxy_header: bool,
-    /// The last cluster id that the server has accepted, and the PDU that shows it: a quorum response, or an accepted
-    /// BrokerRegistration request.
-    pub cluster: Option<(Name, PduId)>,
-    /// Whether the server has also accepted another cluster id, as a proxy for several clusters does.
+    /// The last cluster id that the server has accepted.
+    pub cluster: Option<AcceptedCluster>,
+    /// Whether the server has accepted two cluster ids at the same time, as a proxy for several clusters does.
     pub(crate) has_several_clusters: bool,
     /// The cluster id in the server's last Metadata response.
     pub(crate) metadata_cluster: Option<Name>,
@@ -61,6 +62,16 @@ pub struct Server {
     pub node: Option<QuorumNodeId>,
     /// The lowest and the highest voter id that requests to this address were meant for.
     pub voters: Option<[i32; 2]>,
+}
+
+/// A cluster id that a server has accepted in the request of a node.
+#[derive(Clone, Copy, Debug)]
+pub struct AcceptedCluster {
+    /// The cluster id.
+    pub id: Name,
+    /// The PDU that shows it: a quorum response, or an accepted BrokerRegistration request.
+    pub evidence: PduId,
+    pub(crate) connection: ConnectionId,
 }
 
 impl Server {

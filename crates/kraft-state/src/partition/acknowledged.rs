@@ -70,7 +70,7 @@ pub(super) fn on_append(
     };
     // A lower offset may be that of a retry whose first attempt came before the capture.
     let is_reused = (before.first_offset..=before.last.offset).contains(&offset);
-    if !is_reused || !is_same_log(before.last, append, state) {
+    if !is_reused || !is_same_log(target, before.last, append, state) {
         return;
     }
     let truncations = &mut state.partitions.truncations;
@@ -82,7 +82,7 @@ pub(super) fn on_append(
 }
 
 /// Whether two appends are known to be those of two brokers to the same partition.
-fn is_same_log(earlier: LastAppend, later: LastAppend, state: &State) -> bool {
+fn is_same_log(target: TopicPartition, earlier: LastAppend, later: LastAppend, state: &State) -> bool {
     let servers = [earlier.server, later.server];
     let [cluster, other_cluster] = servers.map(|server| state.endpoints.cluster_of_server(server));
     // Two clusters may have been formatted with the same id.
@@ -93,7 +93,7 @@ fn is_same_log(earlier: LastAppend, later: LastAppend, state: &State) -> bool {
         .all(|server| state.cluster.listeners.get(server).is_some());
     // In a long pause, another host may have deleted the topic and created it again.
     let is_same_topic = later.response.time - earlier.response.time < LONG_AGO
-        && earlier.response.time > state.endpoints.cluster_view(later.server).topic_deleted_at;
+        && !state.may_be_recreated(target.topic, earlier.response.time, later.server);
     are_peers && is_same_topic && (have_registered || !are_listed_apart(servers, state))
 }
 

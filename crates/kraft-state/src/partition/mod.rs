@@ -3,12 +3,12 @@
 mod acknowledged;
 pub(crate) mod appends;
 pub(crate) mod lags;
+mod lifetimes;
 pub(crate) mod log_end;
 pub(crate) mod producer_account;
 pub(crate) mod reader_account;
 pub(crate) mod replicas;
 pub(crate) mod topic;
-mod topic_ids;
 pub mod update_accounts;
 pub(crate) mod update_progress;
 
@@ -21,12 +21,12 @@ use crate::occurrences::{RepeatedOffset, UsualDelay};
 use crate::partition::acknowledged::AcknowledgedOffsets;
 use crate::partition::appends::Appends;
 use crate::partition::lags::FetchLags;
+use crate::partition::lifetimes::TopicLifetimes;
 use crate::partition::log_end::LogEnds;
 use crate::partition::producer_account::ProducerAccounts;
 use crate::partition::reader_account::ReaderAccounts;
 use crate::partition::replicas::ReplicaSets;
 use crate::partition::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
-use crate::partition::topic_ids::TopicIds;
 use crate::thresholds::{MIN_OUTAGE_TIME, NOTICEABLE_DELAY, REPEATED};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
@@ -57,8 +57,8 @@ pub struct PartitionState {
     pub log_ends: LogEnds,
     /// The acknowledged offsets of each partition, from all producers. They are only kept for a report.
     pub(crate) acknowledged: Cache<TopicPartition, AcknowledgedOffsets, MAX_ACKNOWLEDGED>,
-    /// The id of each topic.
-    pub topic_ids: TopicIds,
+    /// The deletions and the ids of topics.
+    pub lifetimes: TopicLifetimes,
     /// The partitions whose log was truncated.
     pub truncations: Truncations,
     /// The replicas and the ISR of each partition.

@@ -68,8 +68,8 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         if truncation.logs == Logs::Two || client.is_some_and(|client| client.other_cluster.is_some()) {
             continue;
         }
-        let topic_ids = &state.partitions.topic_ids;
-        if topic_ids.may_have_changed(target.topic, truncation.reached_in.time, truncation.response.time) {
+        let lifetimes = &state.partitions.lifetimes;
+        if lifetimes.has_new_id(target.topic, truncation.reached_in.time, truncation.response.time) {
             continue;
         }
         let election = state

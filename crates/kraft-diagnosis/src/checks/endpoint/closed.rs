@@ -239,7 +239,7 @@ fn may_follow_from_stop(episode: &Episode, state: &State) -> bool {
         .servers
         .get(server)
         .went_down_after(episode.failure.first.at);
-    let exited_at = state.exit_of_broker_at(server);
+    let exited_at = state.exit_of_broker_at(episode.failure.seen_in, server);
     let has_exited = exited_at.is_some_and(|time| (time - episode.failure.first.at.time).abs() <= MIN_SUSTAINED_TIME);
     episode.failure.attempts < REPEATED
         && (has_stopped || has_exited || state.connections_of(client).any(is_from_before))

@@ -309,10 +309,8 @@ fn on_successes(context: &Context, out: &mut Recorder) {
 
 /// Whether a success says anything about a failure of the same client id. That of another user or cluster does not.
 fn is_comparable(failure: &Failure, success: &Context) -> bool {
-    let clusters = failure
-        .seen_in
-        .zip(success.state.known_cluster_at(success.facts.server));
-    failure.may_be_of_user(success.facts.user) && clusters.is_none_or(|(failed, succeeded)| failed == succeeded)
+    let cluster = success.state.known_cluster_at(success.facts.server);
+    failure.may_be_of_user(success.facts.user) && !failure.is_of_other_cluster(cluster)
 }
 
 /// Ends the episodes of the config resources and groups that have no error in a response.

@@ -3,7 +3,7 @@
 
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::{END_TXN_RESPONSE, FETCH_RESPONSE};
-use kraft_protocol::util::{FindingId, NameKind, Timestamp};
+use kraft_protocol::util::{FindingId, NameKind};
 use kraft_state::State;
 use kraft_state::facts::{ClientKey, ResponseError, TopicPartition};
 use kraft_state::thresholds::EPISODE_GAP;
@@ -64,22 +64,18 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.revise(&[&IRREVERSIBLE_ERROR, &OFFSET_OUT_OF_RANGE], |episode, _| {
         let failure = &episode.failure;
         let is_out_of_range = failure.attributes.error == Some(OUT_OF_RANGE) && !episode.has_mixed_failures;
-        !(is_out_of_range && has_new_id(failure.attributes.target, failure.first.at.time, state))
+        let error_at = failure.first.at.time;
+        let lifetimes = &state.partitions.lifetimes;
+        let has_new_id = |target: TopicPartition| lifetimes.has_new_id(target.topic, error_at - EPISODE_GAP, error_at);
+        !(is_out_of_range && failure.attributes.target.is_some_and(has_new_id))
     });
-}
-
-/// Whether the topic of a partition may have been created again shortly before an error.
-fn has_new_id(target: Option<TopicPartition>, error_at: Timestamp, state: &State) -> bool {
-    let topic_ids = &state.partitions.topic_ids;
-    target.is_some_and(|target| topic_ids.may_have_changed(target.topic, error_at - EPISODE_GAP, error_at))
 }
 
 /// Returns `None` if no records are missed: a topic that was created anew begins at offset 0.
 fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
-    let facts = context.facts;
-    let is_recreated = facts.now - context.state.endpoints.cluster_view(facts.server).topic_deleted_at <= EPISODE_GAP
-        || has_new_id(error.target(), facts.now, context.state);
-    if facts.kind.id != FETCH_RESPONSE.id || is_recreated {
+    let Context { facts, state, .. } = context;
+    let is_recreated = |topic| state.may_be_recreated(topic, facts.now - EPISODE_GAP, facts.server);
+    if facts.kind.id != FETCH_RESPONSE.id || error.topic.is_some_and(is_recreated) {
         return None;
     }
     let cause = say!(

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use expect_test::expect;
 use kraft_report::{Report, Verdict};
-use kraft_testing::accidents::later;
-use kraft_testing::frames::{Frame, frames_in};
+use kraft_testing::accidents::{addresses, later};
+use kraft_testing::frames::{ETHERNET_HEADER_LEN, Frame, frames_in};
 use kraft_testing::recordings::{alarms, only_alarm, read_capture, report_of_frames};
 
 fn capture(name: &str) -> Vec<u8> {
@@ -30,16 +30,19 @@ fn summary(names: &[&str]) -> String {
     text
 }
 
+/// Integration tests of Apache Kafka in which nothing goes wrong.
+const HEALTHY_TESTS: [&str; 6] = [
+    "sequence-healthy",
+    "brokers-exit",
+    "restart-broker",
+    "restart-controller",
+    "shutdown-three-brokers",
+    "voter-replaced",
+];
+
 #[test]
 fn healthy_clusters_stay_healthy_when_they_follow_each_other_on_one_host() {
-    let mut names = [
-        "sequence-healthy",
-        "brokers-exit",
-        "restart-broker",
-        "restart-controller",
-        "shutdown-three-brokers",
-        "voter-replaced",
-    ];
+    let mut names = HEALTHY_TESTS;
     for pause in [0, 1, 10, 30, 120, 600].map(Duration::from_secs) {
         let mut sequence: Vec<Frame> = Vec::new();
         let mut next_start = Duration::from_secs(1_900_000_000);
@@ -51,6 +54,45 @@ fn healthy_clusters_stay_healthy_when_they_follow_each_other_on_one_host() {
         let report = report_of_frames(&sequence);
         assert_eq!(report.verdict, Verdict::Ok, "{names:?}, {pause:?}: {report}");
         names.rotate_left(1);
+    }
+}
+
+/// The frames of a second run with the same addresses and client ids. Only the cluster ids and the TCP sequence numbers differ.
+fn in_new_clusters(frames: &[Frame]) -> Vec<Frame> {
+    /// A cluster id has 22 characters of base64, and in flexible versions, its length prefix is one more.
+    const ID_LENGTH: usize = 22;
+    const TCP_AT: usize = ETHERNET_HEADER_LEN + 20;
+    let is_id = |string: &[u8]| {
+        let is_base64 = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
+        let is_random = string.iter().filter(|byte| byte.is_ascii_uppercase()).count() > 4;
+        usize::from(string[0]) == ID_LENGTH + 1 && string[1..].iter().all(is_base64) && is_random
+    };
+
+    let mut frames = frames.to_vec();
+    frames.retain(|frame| addresses(frame).is_some());
+    for (_, bytes) in &mut frames {
+        for start in 0..bytes.len() - ID_LENGTH {
+            if is_id(&bytes[start..=start + ID_LENGTH]) {
+                bytes[start + 1..start + 4].copy_from_slice(b"new");
+            }
+        }
+        for number_at in [TCP_AT + 4, TCP_AT + 8] {
+            bytes[number_at] = bytes[number_at].wrapping_add(77);
+        }
+    }
+    frames
+}
+
+#[test]
+fn healthy_clusters_stay_healthy_when_they_reuse_addresses() {
+    for name in HEALTHY_TESTS {
+        let first = frames_in(&capture(name));
+        let duration = first[first.len() - 1].0 - first[0].0;
+        for pause in [1, 5, 60, 600].map(Duration::from_secs) {
+            let second = later(&in_new_clusters(&first), duration + pause);
+            let report = report_of_frames(&[first.clone(), second].concat());
+            assert_eq!(report.verdict, Verdict::Ok, "{name}, {pause:?}: {report}");
+        }
     }
 }
 
@@ -252,6 +294,17 @@ fn a_new_topic_id_explains_the_lower_offsets_of_that_topic_whenever_it_is_seen()
         assert!(report.notes.is_empty(), "{name}: {:?}", report.notes);
     }
     assert_eq!(only_alarm(&report("new-id-of-other-topic")).rule, "log_truncated");
+}
+
+#[test]
+fn a_deletion_explains_lower_offsets_unless_it_is_known_to_be_of_another_topic() {
+    for (name, verdict) in [
+        ("deleted-unnamed-id", Verdict::Ok),
+        ("deleted-before-cluster-id", Verdict::Incomplete),
+    ] {
+        let report = report(name);
+        assert_eq!(report.verdict, verdict, "{name}: {report}");
+    }
 }
 
 #[test]

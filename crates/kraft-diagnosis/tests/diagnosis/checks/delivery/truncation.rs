@@ -1,8 +1,11 @@
 //! Tests `kraft_diagnosis::checks::delivery::truncation`.
 
+use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::fetch_response::EpochEndOffset;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
-use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
+use kafka_protocol::messages::{
+    DeleteTopicsRequest, DeleteTopicsResponse, MetadataRequest, MetadataResponse, TopicName,
+};
 use kraft_diagnosis::Certainty;
 use kraft_testing::batches::{METADATA_TOPIC, batch, fetch_response, metadata_record, record};
 use kraft_testing::consumer::Consumer;
@@ -95,6 +98,37 @@ fn a_topic_with_a_new_id_has_offsets_of_its_own() {
     };
     assert_eq!(rules(TOPIC_ID), ["log_truncated"]);
     assert_eq!(rules(uuid::Uuid::from_u128(0xabcd)), NOTHING);
+}
+
+#[test]
+fn a_deletion_only_explains_the_lower_offsets_of_its_own_topic() {
+    let rules = |deleted: &'static str| {
+        let mut scenario = Scenario::new();
+        let at_offset = |offset| Produce {
+            offset,
+            ..Produce::default()
+        };
+        report_cluster(&mut scenario, CONTROLLER, "one");
+        report_cluster(&mut scenario, CONTROLLER_2, "one");
+        produce_to(&mut scenario, CONTROLLER, at_offset(100));
+
+        scenario.pause(2000);
+        let name = TopicName(deleted.into());
+        let request = DeleteTopicsRequest::default().with_topic_names(vec![name.clone()]);
+        let result = DeletableTopicResult::default().with_name(Some(name));
+        let connection = scenario.connect_to(HOST_2, CONTROLLER);
+        scenario.request(connection, 5, &request);
+        scenario.respond(
+            connection,
+            &DeleteTopicsResponse::default().with_responses(vec![result]),
+        );
+
+        scenario.pause(2000);
+        produce_to(&mut scenario, CONTROLLER_2, at_offset(30));
+        reported_rules(&scenario)
+    };
+    assert_eq!(rules("orders"), NOTHING);
+    assert_eq!(rules("scratch"), ["log_truncated"]);
 }
 
 #[test]
