@@ -165,7 +165,7 @@ unsafe extern "C" fn kraft_on_unrecognized_plaintext(plaintext: *const sys::kraf
     with_plugin(|plugin| {
         // SAFETY: as the caller promises.
         let plaintext = unsafe { (*plaintext).as_segment() };
-        plugin.analysis.on_unrecognized_plaintext(plaintext.captured);
+        plugin.analysis.on_unrecognized_plaintext(&plaintext);
     });
 }
 

@@ -216,7 +216,7 @@ pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut E
     let connection = state.connection_mut(id);
 
     let responses_before = count_responses(connection);
-    let is_decrypted = connection.client.is_some() || connection.tls.has_unrecognized_plaintext;
+    let is_decrypted = connection.is_readable();
     let was_open = connection.tls.reader.closer().is_none();
     let event = connection.tls.reader.read(
         &tls.segment,

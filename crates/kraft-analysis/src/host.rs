@@ -3,6 +3,7 @@
 use kraft_diagnosis::Engine;
 use kraft_net::{Segment, Side, starts_with_http_request};
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, NameKind, NameTable, PduId};
+use kraft_state::Connection;
 
 use super::Analysis;
 
@@ -11,6 +12,14 @@ impl Analysis {
     /// Records that `length` bytes from `sender` were decrypted from TLS.
     pub fn on_decrypted(&mut self, id: ConnectionId, sender: Side, length: u32) {
         self.state.record_decrypted(id, sender, length);
+    }
+
+    /// Records that `length` bytes from `sender` were decrypted on the stream with this index, and start no request. Unless
+    /// a later one is decoded, the whole connection counts as unread.
+    pub fn on_skipped_plaintext(&mut self, stream: u32, sender: Side, length: u32) {
+        let stream = self.state.connections.streams.stream_mut(stream);
+        let skipped = &mut stream.skipped_plaintext[sender as usize];
+        *skipped = skipped.saturating_add(length);
     }
 }
 
@@ -28,20 +37,21 @@ impl Analysis {
 
     /// Processes plaintext that Wireshark has decrypted from the current segment, and in which it has found no request.
     /// If the client has sent it, the connection no longer counts as one that cannot be decrypted.
-    pub fn on_unrecognized_plaintext(&mut self, plaintext: &[u8]) {
+    pub fn on_unrecognized_plaintext(&mut self, plaintext: &Segment) {
         let Some((stream, sender)) = self.current_stream() else {
             return;
         };
         let Some(id) = stream.connection else { return };
-        let connection = self.state.connection_mut(id);
-        if connection.undecrypted().is_none_or(|session| session.client != sender) {
+        let Connection { tls, transport, .. } = self.state.connection_mut(id);
+        let Some(stream) = transport.stream else { return };
+        if tls.reader.session().is_none_or(|session| session.client != sender) {
             return;
         }
-        if starts_with_http_request(plaintext) {
-            connection.tls.reader.release();
+        if starts_with_http_request(plaintext.captured) {
+            self.release_tls(stream);
         } else {
-            // A request may still follow.
-            connection.tls.has_unrecognized_plaintext = true;
+            tls.count_plaintext(sender, plaintext.length);
+            self.on_skipped_plaintext(stream, sender, plaintext.length);
         }
     }
 
@@ -89,6 +99,20 @@ impl Analysis {
     /// Records that the plaintext of a connection is not read from its start.
     pub fn on_missed_start(&mut self, id: ConnectionId) {
         self.state.connection_mut(id).transport.gaps.lacks_start = true;
+    }
+
+    /// Records that the plaintext that was [skipped](Analysis::on_skipped_plaintext) before the first request of a
+    /// connection stays unread. Only Wireshark may pass such bytes again.
+    pub fn give_up_skipped_plaintext(&mut self, id: ConnectionId) {
+        let stream = self.current_stream().map(|(stream, _)| stream);
+        let Some(stream) = stream.filter(|stream| stream.has_skipped_plaintext()) else {
+            return;
+        };
+        let skipped = stream.skipped_plaintext;
+        self.on_missed_start(id);
+        for (read, bytes) in self.state.connection_mut(id).transport.read.iter_mut().zip(skipped) {
+            read.unidentified = read.unidentified.saturating_add(bytes);
+        }
     }
 
     /// Counts an incomplete message from `sender` whose bytes the host has evicted.

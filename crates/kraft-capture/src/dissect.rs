@@ -526,7 +526,7 @@ impl PduSplitter<'_, '_> {
             None => self.recognize_plaintext(chunk, tls)?,
         };
 
-        if tls.decryptor.lacks_start(self.sender) || tls.decryptor.has_skipped {
+        if tls.decryptor.lacks_start(self.sender) {
             self.sink.analysis.on_missed_start(id);
         }
         let connection = self.sink.analysis.state().connection(id);
@@ -535,7 +535,7 @@ impl PduSplitter<'_, '_> {
         if is_start_of_client
             && transport.flows[self.sender as usize].starts_with_other_protocol(&chunk.to_segment(), true)
         {
-            tls.decryptor.has_skipped = true;
+            self.skip_plaintext(chunk);
             self.release_tls();
             return None;
         }
@@ -555,21 +555,28 @@ impl PduSplitter<'_, '_> {
         self.sink.analysis.release_tls(self.stream.index);
     }
 
+    fn skip_plaintext(&mut self, chunk: StreamChunk) {
+        let analysis = &mut self.sink.analysis;
+        analysis.on_skipped_plaintext(self.stream.index, self.sender, chunk.length);
+    }
+
     /// Adds TLS on an unknown port to the analysis, if this plaintext shows that it is Kafka.
     fn recognize_plaintext(&mut self, chunk: StreamChunk, tls: &mut TlsStream) -> Option<ConnectionId> {
         // The analysis can only tie a connection to its TCP stream during one of its segments.
         if !self.sink.analysis.is_in_stream(self.stream.index) {
-            tls.decryptor.has_skipped = true;
+            self.skip_plaintext(chunk);
             return None;
         }
         if !self.starts_kafka(chunk) {
-            // Without a handshake, the first data may belong to an exchange that began before the capture.
-            tls.decryptor.has_skipped |= tls.decryptor.hellos.client_random.is_some();
             // Only a change of the sender counts, because one response may have thousands of records.
             let previous = tls.last_unrecognized_sender.replace(self.sender);
             tls.unrecognized_turns += u32::from(previous != Some(self.sender));
-            if tls.unrecognized_turns >= MAX_UNRECOGNIZED_TURNS {
-                tls.decryptor.has_skipped = true;
+            let gives_up = tls.unrecognized_turns >= MAX_UNRECOGNIZED_TURNS;
+            // Without a handshake, the first data may belong to an exchange that began before the capture.
+            if gives_up || tls.decryptor.hellos.client_random.is_some() {
+                self.skip_plaintext(chunk);
+            }
+            if gives_up {
                 self.stream.dissect_as = DissectAs::Nothing;
             }
             return None;
@@ -577,6 +584,7 @@ impl PduSplitter<'_, '_> {
         let route = self.route();
         let id = self.sink.analysis.add_connection(&route);
         self.sink.analysis.set_client(id, self.sender);
+        self.sink.analysis.give_up_skipped_plaintext(id);
         self.stream.connection = Some(id);
         self.stream.dissect_as = DissectAs::Tls;
         Some(id)

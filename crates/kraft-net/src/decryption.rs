@@ -25,8 +25,6 @@ pub struct DecryptionOutcome {
     pub failure: Option<DecryptionFailure>,
     /// The number of whole records that could not be opened, and are known to follow the handshake.
     pub failed_records: u32,
-    /// Whether plaintext was skipped, because the connection was not recognized as Kafka by then.
-    pub has_skipped: bool,
 }
 
 /// The number of a cipher suite in IANA's registry.

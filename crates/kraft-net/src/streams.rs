@@ -103,6 +103,8 @@ pub struct TcpStream {
     pub is_skipped: bool,
     /// The result of decryption in the offline reader. `None` without TLS or without any secrets, and in the plugin.
     pub decryption: Option<DecryptionOutcome>,
+    /// The number of bytes that were decrypted from TLS, but passed over in the search for a request, indexed by sender.
+    pub skipped_plaintext: [u32; 2],
     /// The last frame that was no duplicate.
     pub last_frame: FrameRef,
     /// The address of each side.
@@ -117,6 +119,11 @@ pub struct TcpStream {
 }
 
 impl TcpStream {
+    /// Whether either side has [skipped plaintext](TcpStream::skipped_plaintext).
+    pub fn has_skipped_plaintext(&self) -> bool {
+        self.skipped_plaintext != [0; 2]
+    }
+
     fn new(header: &TcpHeader, sender: Side, frame: FrameRef) -> TcpStream {
         TcpStream {
             tcp: TcpTracker::default(),
@@ -124,6 +131,7 @@ impl TcpStream {
             is_surveyed: false,
             is_skipped: false,
             decryption: None,
+            skipped_plaintext: [0; 2],
             sidecar: None,
             last_frame: frame,
             addresses: match sender {

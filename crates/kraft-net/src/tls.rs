@@ -353,7 +353,7 @@ pub struct TlsReader {
 
 impl TlsReader {
     /// Processes a segment that starts with a record. `client` is the side that opened the connection, if known.
-    /// `is_decrypted` is true if Kafka messages were decoded on the connection.
+    /// `is_decrypted` is true if data of the client was decrypted.
     ///
     /// Returns the side of the client and the event that the segment causes, if it causes one.
     pub fn read(

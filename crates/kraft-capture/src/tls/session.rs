@@ -162,8 +162,6 @@ pub(crate) struct Decryptor {
     /// The number of captured bytes, and of the records for which keys were tried in vain.
     bytes: u64,
     failed_attempts: u64,
-    /// Whether the caller has skipped plaintext.
-    pub(crate) has_skipped: bool,
 }
 
 impl fmt::Debug for Decryptor {
@@ -178,7 +176,6 @@ impl Decryptor {
         DecryptionOutcome {
             failure: self.halves.iter().filter_map(|half| half.failure).min(),
             failed_records: self.failed_records,
-            has_skipped: self.has_skipped,
         }
     }
 

@@ -7,9 +7,10 @@ use std::io::ErrorKind;
 use expect_test::expect;
 use kraft_capture::{ReadStep, Reader, report_from};
 use kraft_report::{NotRead, Report, Verdict};
-use kraft_testing::capture_writer::with_ports_mapped;
+use kraft_testing::capture_writer::{CaptureWriter, End, with_ports_mapped};
 use kraft_testing::files::{empty_folder, in_repository, write_file};
-use kraft_testing::frames::{Frame, pcap};
+use kraft_testing::frames::{Frame, frames_in, pcap};
+use kraft_testing::produce;
 use kraft_testing::random::Random;
 use kraft_testing::recordings::{alarms, grid_frames, only_alarm};
 use kraft_testing::reports::verbose;
@@ -244,6 +245,39 @@ fn encryption_changes_no_alarm_on_any_port() {
 fn the_close_notify_of_a_real_broker_is_its_close() {
     let report = kraft_capture::report(in_repository("captures/tls/close-notify.pcapng")).expect("it is a capture");
     assert_eq!(only_alarm(&report).rule, "sasl_required");
+}
+
+/// The report of TLS on an unlisted port with these records of the client, and a Produce response.
+fn report_of_plaintext(records: &[&[u8]], keys_name: &str) -> Report {
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_100, 7443);
+    for record in records {
+        writer.send(&mut connection, End::Client, record);
+    }
+    writer.send(&mut connection, End::Server, &produce::response(9, 1, 1));
+    let options = TwinOptions {
+        encrypts_all: true,
+        ..TwinOptions::default()
+    };
+    let twin = TlsTwin::of(&frames_in(&writer.finish()), options);
+    report_on_port(&twin.frames, 7443, &write_file(keys_name, &twin.key_log))
+}
+
+#[test]
+fn skipped_plaintext_is_unread() {
+    let line: &[u8] = b"PROXY TCP4 10.0.0.1 10.0.0.2 1 2\r\n";
+    let request = produce::request(9, 1, "web", 10);
+
+    let report = report_of_plaintext(&[line, &request], "skipped-line.keys");
+    assert_eq!(report.capture.messages, 2);
+    assert_eq!(
+        texts(&report.not_read),
+        "34 bytes could not be read as Kafka requests or their responses, on a connection to 10.20.0.2:7443"
+    );
+
+    // The heuristic finds the request within the record, but the connection is then given up.
+    let report = report_of_plaintext(&[&[line, &request].concat()], "skipped-request.keys");
+    assert_eq!((report.verdict, report.capture.messages), (Verdict::Incomplete, 0));
 }
 
 #[test]

@@ -63,12 +63,17 @@ impl State {
         }
 
         if let (None, Some(outcome)) = (connection, stream.decryption) {
-            add_unrecognized_tls(outcome, unsettled, halves[0].example(), account);
+            add_unrecognized_tls(stream, outcome, unsettled, halves[0].example(), account);
             return;
         }
         let defect = connection.and_then(|connection| self.add_defects(connection, account));
         if let Some(unread) = defect.and_then(|reason| account.unread.get_mut(&reason)) {
             unread.bytes += unsettled;
+            return;
+        }
+        let lacks_request = connection.is_some_and(|connection| connection.usage.first_request_at.is_none());
+        if stream.has_skipped_plaintext() && lacks_request {
+            account.add_unread(UnreadReason::Unrecognized, 1, unsettled, halves[0].example());
             return;
         }
         let unexplained: u64 = halves.iter().map(|half| half.explain(account)).sum();
@@ -78,7 +83,7 @@ impl State {
             let reason = match connection {
                 None if self.capture.ports.builtin.contains(&example.server.port) => UnreadReason::BuiltinDissector,
                 None if self.is_surveyed_tls(stream) => UnreadReason::Encrypted,
-                Some(_) if is_out_of_order => UnreadReason::OutOfOrder,
+                Some(_) if is_out_of_order && !stream.has_skipped_plaintext() => UnreadReason::OutOfOrder,
                 _ => UnreadReason::Unrecognized,
             };
             account.add_unread(reason, 1, unexplained, example);
@@ -221,21 +226,22 @@ impl State {
             account.add_unread(reason, count.into(), 0, example);
             gravest.get_or_insert(reason);
         }
-        let is_unrecognized = connection.tls.has_unrecognized_plaintext && connection.client.is_none();
-        if gravest.is_none() && (is_unrecognized || outcome.is_some_and(|it| it.has_skipped)) {
-            account.add_unread(UnreadReason::Unrecognized, 1, 0, example);
-            return Some(UnreadReason::Unrecognized);
-        }
         gravest
     }
 }
 
 /// Adds the `bytes` of a TLS connection to a Kafka server in which no request was recognized.
-fn add_unrecognized_tls(outcome: DecryptionOutcome, bytes: u64, example: UnreadExample, account: &mut ByteAccount) {
+fn add_unrecognized_tls(
+    stream: &TcpStream,
+    outcome: DecryptionOutcome,
+    bytes: u64,
+    example: UnreadExample,
+    account: &mut ByteAccount,
+) {
     if let Some(failure) = outcome.failure {
         account.tls_connections += 1;
         account.add_unread(UnreadReason::NotDecrypted(failure), 1, bytes, example);
-    } else if outcome.has_skipped || outcome.failed_records > 0 {
+    } else if stream.has_skipped_plaintext() || outcome.failed_records > 0 {
         account.add_unread(UnreadReason::Unrecognized, 1, bytes, example);
     } else {
         account.decoded += bytes;

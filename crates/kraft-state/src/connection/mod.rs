@@ -202,9 +202,15 @@ impl Connection {
         self.client.is_some() && !self.tls.is_decrypted
     }
 
+    /// Whether data of the client could be read, with or without TLS. It need not be Kafka.
+    pub fn is_readable(&self) -> bool {
+        let session = self.tls.reader.session();
+        self.client.is_some() || session.is_some_and(|session| self.tls.has_plaintext(session.client))
+    }
+
     /// The TLS session, or `None` if the connection has no TLS or if data of the client was decrypted.
     pub fn undecrypted(&self) -> Option<&TlsSession> {
-        if self.client.is_some() || self.tls.has_unrecognized_plaintext {
+        if self.is_readable() {
             return None;
         }
         self.tls.reader.session()

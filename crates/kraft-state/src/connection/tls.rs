@@ -13,8 +13,6 @@ pub struct Encryption {
     pub reader: TlsReader,
     /// Whether the messages were decrypted from TLS.
     pub is_decrypted: bool,
-    /// Whether Wireshark has decrypted data of the client that it did not recognize as a request.
-    pub has_unrecognized_plaintext: bool,
     /// Whether decryption still works, indexed by sender.
     pub decryption: [DecryptionStatus; 2],
     /// The number of bytes that were decrypted, indexed by sender. Wireshark passes the bytes of an incomplete message
@@ -52,6 +50,17 @@ impl Encryption {
         view
     }
 
+    /// Counts `length` bytes from `sender` that were decrypted, whether or not they are Kafka.
+    pub const fn count_plaintext(&mut self, sender: Side, length: u32) {
+        let count = &mut self.plaintext_bytes[sender as usize];
+        *count = count.wrapping_add(length);
+    }
+
+    /// Whether any data from `sender` was decrypted.
+    pub(super) const fn has_plaintext(&self, sender: Side) -> bool {
+        self.plaintext_bytes[sender as usize] > 0
+    }
+
     /// Whether messages were decrypted, but only up to a gap.
     pub fn has_stopped_decrypting(&self) -> bool {
         self.is_decrypted && self.decryption.contains(&DecryptionStatus::Stopped)
@@ -63,13 +72,13 @@ impl State {
     pub fn record_decrypted(&mut self, id: ConnectionId, sender: Side, length: u32) {
         let connection = self.connection_mut(id);
         let tls = &mut connection.tls;
-        let before = tls.plaintext_bytes[sender as usize];
-        tls.plaintext_bytes[sender as usize] = before.wrapping_add(length);
+        let is_first = !tls.has_plaintext(sender);
+        tls.count_plaintext(sender, length);
         tls.is_decrypted = true;
         tls.decryption[sender as usize] = DecryptionStatus::Working;
         tls.reader.on_plaintext(sender, length as usize);
 
-        if let (0, Some(client)) = (before, connection.client) {
+        if let (true, Some(client)) = (is_first, connection.client) {
             let host = connection.endpoints[client as usize].host;
             let server = connection.endpoints[client.other() as usize];
             self.endpoints.servers.all.entry(server).has_decrypted_request = true;
