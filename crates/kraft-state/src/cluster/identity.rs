@@ -95,7 +95,7 @@ impl State {
     pub fn known_cluster_at(&self, server: Endpoint) -> Option<ClusterKey> {
         match self.endpoints.cluster_of_server(server) {
             Some(id) => Some(self.key_for_id(id, server.host)),
-            None => self.cluster.listeners.get(&server).map(|(broker, _)| broker.cluster),
+            None => Some(self.cluster.listeners.latest(server)?.broker.cluster),
         }
     }
 

@@ -6,6 +6,7 @@ pub(crate) mod heartbeat;
 mod identity;
 pub(crate) mod key;
 pub(crate) mod life_cycle;
+mod listeners;
 pub(crate) mod log;
 pub(crate) mod process;
 pub(crate) mod quorum;
@@ -17,7 +18,7 @@ pub(crate) mod update_log;
 pub(crate) mod update_quorum;
 
 use kraft_net::SnapshotReassembler;
-use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
+use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
 use smallvec::SmallVec;
 
 use self::broker::BrokerStatus;
@@ -26,6 +27,7 @@ use crate::cluster::broker::{Broker, LogReader};
 use crate::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
 use crate::cluster::key::{ClusterKey, ClusterKeys, NodeId};
 use crate::cluster::life_cycle::{BrokerEvent, LifeCycleSteps};
+use crate::cluster::listeners::Listeners;
 use crate::cluster::log::MetadataLog;
 use crate::cluster::process::{Brokers, Stage};
 use crate::cluster::quorum::{Leader, Quorums};
@@ -57,10 +59,8 @@ pub struct ClusterState {
     keys: ClusterKeys,
     /// The latest activity of each cluster.
     pub(crate) activities: Activities,
-    /// The broker that has last registered each address, and that request. Host names other than localhost are not included.
-    pub(crate) listeners: Cache<Endpoint, (NodeId, PduId), MAX_CLUSTERS>,
-    /// The entries of `listeners` that a broker of another cluster has replaced.
-    former_listeners: Cache<(ClusterKey, Endpoint), (NodeId, PduId), MAX_CLUSTERS>,
+    /// The addresses that brokers have registered.
+    pub(crate) listeners: Listeners,
     /// The metadata snapshots that are being fetched.
     pub snapshots: SnapshotReassembler,
     /// The brokers and their processes.
@@ -181,39 +181,22 @@ impl State {
         self.cluster.brokers.all.entry(self.node_in(cluster, id))
     }
 
-    /// Records that a broker has listed an address in a registration `request`.
-    fn record_listener(&mut self, address: Endpoint, broker: NodeId, request: PduId) {
-        let all = &mut self.cluster;
-        let previous = all.listeners.get(&address).copied();
-        if let Some(former @ (node, _)) = previous.filter(|(node, _)| node.cluster != broker.cluster) {
-            all.former_listeners.insert((node.cluster, address), former);
-        }
-        all.former_listeners.remove(&(broker.cluster, address));
-        all.listeners.insert(address, (broker, request));
-    }
-
-    /// The broker that has last registered an address, and that request. A broker of `cluster` is preferred.
-    fn listener_in(&self, cluster: Option<ClusterKey>, address: Endpoint) -> Option<(NodeId, PduId)> {
-        let former = cluster.and_then(|cluster| self.cluster.former_listeners.get(&(cluster, address)));
-        former.or_else(|| self.cluster.listeners.get(&address)).copied()
-    }
-
     /// The time at which the broker with this listener seems to have exited without a controlled shutdown. `cluster` is
     /// the one that had the address at the time in question, if that is known.
     pub fn exit_of_broker_at(&self, cluster: Option<ClusterKey>, address: Endpoint) -> Option<Timestamp> {
-        let (node, _) = self.listener_in(cluster, address)?;
-        Some(self.cluster.brokers.all.get(&node)?.disconnected?.time)
+        let listener = self.cluster.listeners.in_cluster(cluster, address)?;
+        Some(self.cluster.brokers.all.get(&listener.broker)?.disconnected?.time)
     }
 
     /// The time at which the broker that had this listener was first accepted without it. `cluster` is as in
     /// [`exit_of_broker_at`](Self::exit_of_broker_at).
     pub fn move_of_broker_at(&self, cluster: Option<ClusterKey>, address: Endpoint) -> Option<Timestamp> {
-        let (node, listed_in) = self.listener_in(cluster, address)?;
+        let listener = self.cluster.listeners.in_cluster(cluster, address)?;
         let later = self
             .cluster
             .brokers
-            .accepted(node)
-            .filter(|process| process.first_pdu > listed_in);
+            .accepted(listener.broker)
+            .filter(|process| process.first_pdu > listener.request);
         later.filter_map(|process| Some(process.accepted?.0.time)).min()
     }
 

@@ -12,6 +12,7 @@ use super::broker::{
 };
 use super::heartbeat::{Heartbeat, HeartbeatHistory};
 use super::life_cycle::BrokerEvent;
+use super::listeners::Listener;
 use super::process::{BrokerProcess, is_final_error};
 use super::update_quorum::record_supported_level;
 use crate::State;
@@ -78,7 +79,11 @@ fn record_listeners(facts: &Facts, broker: NodeId, state: &mut State) {
                 .record(broker.id, host, port, facts.pdu_ref(), &state.names);
             if let Some(address) = address_of(host, facts.is_local) {
                 let host = state.names.host(address);
-                state.record_listener(Endpoint { host, port }, broker, facts.id);
+                let owner = Listener {
+                    broker,
+                    request: facts.id,
+                };
+                state.cluster.listeners.record(Endpoint { host, port }, owner);
             }
 
             /// The IP address of a listener's host. Localhost is only that of the capture if the registration `is_local`.
@@ -165,21 +170,10 @@ pub(crate) fn on_registration_response(facts: &Facts, response: BrokerRegistrati
             origin: registration.origin,
         };
         state.record_accepted_cluster(registration.cluster, facts, accepted.request);
-        take_over_listeners(registration.cluster, accepted.request, state);
+        for address in state.cluster.listeners.listed_in(request) {
+            state.forget_former_cluster(address, registration.cluster);
+        }
         record_acceptance(registration, accepted, facts.pdu_ref(), state);
-    }
-}
-
-/// Records that the listeners in an accepted `request` no longer lead to an earlier cluster that had these addresses.
-fn take_over_listeners(cluster: Name, request: PduId, state: &mut State) {
-    let newest_first = state.cluster.listeners.iter().rev();
-    let addresses: Vec<_> = newest_first
-        .take_while(|(_, (_, listed_in))| *listed_in >= request)
-        .filter(|(_, (_, listed_in))| *listed_in == request)
-        .map(|(address, _)| address)
-        .collect();
-    for address in addresses {
-        state.forget_former_cluster(address, cluster);
     }
 }
 

@@ -150,8 +150,8 @@ impl State {
         if let Some(advertised) = advertised.filter(|advertised| advertised.is_certain) {
             return advertised.broker;
         }
-        if let Some((broker, _)) = self.cluster.listeners.get(&address) {
-            return Some(broker.id);
+        if let Some(listener) = self.cluster.listeners.latest(address) {
+            return Some(listener.broker.id);
         }
         // A port that has never accepted a connection may not belong to the node on that host. The active controller
         // does not fetch, so the node that fetches from a controller's host may be a different node.

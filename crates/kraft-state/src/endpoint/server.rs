@@ -248,8 +248,8 @@ impl State {
         server.is_plaintext |= is_plaintext;
         server.is_up = true;
         self.host_facts_mut(address.host).has_responses = true;
-        let listener = self.cluster.listeners.get(&address);
-        if let Some(broker) = listener.and_then(|(node, _)| self.cluster.brokers.all.peek_mut(node)) {
+        let listener = self.cluster.listeners.latest(address);
+        if let Some(broker) = listener.and_then(|listener| self.cluster.brokers.all.peek_mut(&listener.broker)) {
             broker.has_responded = true;
         }
     }

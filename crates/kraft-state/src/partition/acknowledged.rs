@@ -90,7 +90,7 @@ fn is_same_log(target: TopicPartition, earlier: LastAppend, later: LastAppend, s
     let are_peers = cluster.is_some() && cluster == other_cluster && (node.is_none() || node != other_node);
     let have_registered = servers
         .iter()
-        .all(|server| state.cluster.listeners.get(server).is_some());
+        .all(|server| state.cluster.listeners.latest(*server).is_some());
     // In a long pause, another host may have deleted the topic and created it again.
     let is_same_topic = later.response.time - earlier.response.time < LONG_AGO
         && !state.may_be_recreated(target.topic, earlier.response.time, later.server);
