@@ -53,7 +53,7 @@ pub fn read_partitions(message: StructView<'_>) -> SmallVec<[PartitionEntry<'_>;
         return partitions;
     };
     for topic in message.topics() {
-        let Some(id_or_name) = topic.topic_id_field().or_else(|| topic.name_field()) else {
+        let Some(id_or_name) = id_or_name_of(topic) else {
             continue;
         };
         let views = topic.partitions();
@@ -61,6 +61,11 @@ pub fn read_partitions(message: StructView<'_>) -> SmallVec<[PartitionEntry<'_>;
         partitions.extend(views.filter_map(|partition| PartitionEntry::read(id_or_name, partition)));
     }
     partitions
+}
+
+/// The field that identifies a topic. Newer versions of these messages have its id instead of its name (KIP-516).
+pub(super) fn id_or_name_of(topic: data_message::Topic<'_>) -> Option<FoundValue<'_>> {
+    topic.topic_id_field().or_else(|| topic.name_field())
 }
 
 impl<'a> PartitionEntry<'a> {

@@ -19,7 +19,7 @@ use super::fetch::FetchConfig;
 use super::group::GroupRequest;
 use super::metadata::{TopicLayout, resolve_topic, topic_layouts};
 use super::offsets::fetched_groups;
-use super::partitions::{PartitionEntry, read_partitions};
+use super::partitions::{PartitionEntry, id_or_name_of, read_partitions};
 use super::produce::{ProducerSettings, expects_response};
 
 /// The way in which a client uses a topic.
@@ -284,7 +284,7 @@ fn requested_topics(request: StructView, names: &NameTable) -> SmallVec<[Name; 2
     };
     let topics = request.topics().filter(|topic| topic.partitions().next().is_some());
     topics
-        .filter_map(|topic| counted_topic(&topic.topic_id_field().or_else(|| topic.name_field())?, names))
+        .filter_map(|topic| counted_topic(&id_or_name_of(topic)?, names))
         .collect()
 }
 

@@ -40,7 +40,8 @@ enum DeletedTopic {
     Named(Name),
     /// A topic whose name is unknown, so that it may be any other.
     Unnamed,
-    /// The latest of all topics.
+    /// Stands for all topics: each deletion is also stored under this key. It is looked up for a topic that is only known
+    /// by its id, because any deletion may be of that topic.
     Any,
 }
 
