@@ -211,8 +211,13 @@ impl Engine {
     }
 
     /// Adds a failure to its episode, or opens one. The episode is outside the store until it is [kept](Engine::keep).
-    pub(crate) fn take_episode(&mut self, component: Component, failure: Failure, clock: &CaptureClock) -> Rc<Episode> {
-        self.open.switch_cluster(component, &failure);
+    pub(crate) fn take_episode(
+        &mut self,
+        component: Component,
+        mut failure: Failure,
+        clock: &CaptureClock,
+    ) -> Rc<Episode> {
+        self.assign_cluster(component, &mut failure);
         if let Some(mut episode) = self.open.take(component, &failure) {
             // `max_gap` only applies while an episode is still counting attempts toward its finding. Once it has that
             // finding, no gap ends it.
@@ -231,6 +236,28 @@ impl Engine {
         };
         *Rc::make_mut(&mut spare) = episode;
         spare
+    }
+
+    /// Decides whether a new failure is [kept apart](Failure::is_kept_apart), because clusters may have the same addresses
+    /// and client ids. If its cluster is unknown, it continues the open episode that has had the last failure.
+    ///
+    /// Damage has one episode in all clusters. Its status does not depend on its length, and its expert items must be the
+    /// same if no report is prepared, in which case it has no episode.
+    fn assign_cluster(&self, component: Component, failure: &mut Failure) {
+        if failure.persistence() == Persistence::Damage {
+            return;
+        }
+        let open = self.open.in_any_cluster(component, failure).iter();
+        if let Some(own) = failure.seen_in {
+            let mut all = open.chain(self.past.in_any_cluster(component, failure));
+            failure.is_kept_apart = all.any(|other| match other.failure.cluster_in_key() {
+                Some(cluster) => cluster == own,
+                None => other.failure.is_of_other_cluster(Some(own)),
+            });
+        } else if let Some(latest) = open.max_by_key(|other| other.failure.last.at.frame) {
+            failure.seen_in = latest.failure.seen_in;
+            failure.is_kept_apart = latest.failure.is_kept_apart;
+        }
     }
 
     /// Ends an episode. `recovery` is the place where the component works again, if it does.
@@ -254,11 +281,10 @@ impl Engine {
         self.spare = Some(episode);
     }
 
-    /// Sets aside the merged past episodes with the key of `later`, so that `later` is not merged into them, if it comes
+    /// Closes the merged past episodes with the key of `later`, so that `later` is not merged into them, if it comes
     /// much later and either side was long. `length` is the length of `later`. Merging would give an outage the text,
     /// cause and time of a brief failure that is hours away.
     pub(crate) fn close_past(&mut self, later: &Episode, length: TimeDelta) {
-        self.past.switch_cluster(later.component, &later.failure);
         let Some(earlier) = self.past.get(later.component, &later.failure) else {
             return;
         };
@@ -268,7 +294,10 @@ impl Engine {
         let is_long = length.max(earlier.longest_span()) >= MIN_OUTAGE_TIME;
         let would_blur = is_long && earlier.has_max_parts() && earlier.is_quiet_until(&later.failure);
         if (has_lasted && is_far) || would_blur {
-            self.past.set_aside(later.component, &later.failure);
+            let mut closed = Episode::clone(earlier);
+            self.past.remove(&closed);
+            closed.failure.closed_as = Some(closed.number);
+            self.past.insert(Rc::new(closed));
         }
     }
 

@@ -91,9 +91,12 @@ pub struct Failure {
     pub(crate) detail: Detail,
     /// Tells apart the episodes that the same success ends.
     pub(crate) variant: FindingKey,
-    /// Set while later failures are not merged into the episode. The value is the episode's number, which gives it a
+    /// Set once no later episode may be merged into this past one. The value is the episode's number, which gives it a
     /// key of its own in the store.
     pub(crate) closed_as: Option<u32>,
+    /// Whether `seen_in` is part of the episode's key. That is only so if another cluster has had a failure with the same key
+    /// first, so that an episode goes on when its cluster is identified.
+    pub(crate) is_kept_apart: bool,
     /// The SASL user of a client, if it is known. A success of another user does not end the episode.
     pub(crate) user: Option<Name>,
     /// The text of the symptom with its latest numbers, and the remedy. If `None`, only findings describe the episode.
@@ -102,7 +105,8 @@ pub struct Failure {
     pub(crate) peak: TimeDelta,
     /// The client, server, partition and error code of the latest failure.
     pub attributes: Attributes,
-    /// The cluster of the server whose message or event shows the latest failure, if that is known.
+    /// The cluster of the server whose message or event shows the failure, if that is known. A failure at an unidentified
+    /// server has the cluster of the episode that it continues.
     pub(crate) seen_in: Option<ClusterKey>,
     /// The cluster that was last seen on the hosts around that server at the time, if its id was known.
     pub(crate) seen_beside: Option<ClusterKey>,
@@ -152,6 +156,7 @@ impl Failure {
             detail: Detail::Whole,
             variant: FindingKey::default(),
             closed_as: None,
+            is_kept_apart: false,
             user: None,
             words: None,
             peak: TimeDelta::ZERO,
@@ -475,6 +480,7 @@ impl Failure {
         self.last = std::cmp::max_by_key(earlier.last, self.last, |last| last.at.frame);
         self.announced_end = self.announced_end.max(earlier.announced_end);
         self.outcome = self.outcome.or(earlier.outcome);
+        self.seen_in = self.seen_in.or(earlier.seen_in);
         if let (Some(repeat), Some(earlier)) = (&mut self.repeat, &earlier.repeat) {
             repeat.intersect(earlier);
         }
@@ -552,6 +558,11 @@ impl Failure {
             Component::Server(_) => self.attributes.client.zip(self.attributes.api),
             _ => None,
         }
+    }
+
+    /// The cluster in the key of the failure's episode, if it is [kept apart](Failure::is_kept_apart).
+    pub(crate) fn cluster_in_key(&self) -> Option<ClusterKey> {
+        self.seen_in.filter(|_| self.is_kept_apart)
     }
 
     /// Whether the failure is known to be in another cluster than this one, which is `None` if it is unknown.
@@ -680,35 +691,37 @@ impl Episode {
         self.failure.attributes.with(self.component).server
     }
 
-    /// The cluster of the latest failure, if it involves a node or a host.
+    /// The cluster of the latest failure, if it involves a node or a host. Only call this at the end of the capture.
     pub(crate) fn cluster(&self, state: &State) -> Option<ClusterKey> {
-        let attributes = &self.failure.attributes;
-        // By now, the server's address may belong to another cluster.
-        let known = attributes.with(self.component).cluster.or(self.failure.seen_in);
-        known.or_else(|| attributes.cluster_of(self.component, state))
+        self.cluster_with(self.server(), state)
+    }
+
+    /// Like [`cluster`](Self::cluster), for a `server` that the failure itself may not name. What was known at the time of
+    /// the failure comes first, because its hosts and addresses may belong to another cluster by now.
+    pub(crate) fn cluster_with(&self, server: Option<Endpoint>, state: &State) -> Option<ClusterKey> {
+        let failure = &self.failure;
+        let attributes = Attributes {
+            server,
+            ..failure.attributes.with(self.component)
+        };
+        let is_applicable = |beside: &ClusterKey| {
+            let is_of_unknown_server = server.is_some_and(|server| state.known_cluster_at(server).is_none());
+            is_of_unknown_server && state.end_of(*beside).frame >= failure.last.at.frame
+        };
+        attributes
+            .cluster
+            .or(failure.seen_in)
+            .or_else(|| failure.seen_beside.filter(is_applicable))
+            .or_else(|| attributes.cluster_of(self.component, state))
     }
 
     /// The frame at which the episode is judged: the [end of its cluster](State::end_of). Only call this at the end of the
     /// capture.
     pub(crate) fn judged_at(&self, state: &State) -> FrameRef {
-        let end = self.cluster_at_its_time(state).map(|cluster| state.end_of(cluster));
+        let end = self.cluster(state).map(|cluster| state.end_of(cluster));
         // A later failure shows that somebody still looks for the cluster.
         end.filter(|end| end.frame >= self.failure.last.at.frame)
             .unwrap_or(state.latest_frame())
-    }
-
-    /// Like [`cluster`](Self::cluster), but does not give one that has only later run on the same hosts. Only call this at the
-    /// end of the capture.
-    pub(crate) fn cluster_at_its_time(&self, state: &State) -> Option<ClusterKey> {
-        let failure = &self.failure;
-        let is_of_unknown_server = self
-            .server()
-            .is_some_and(|server| state.known_cluster_at(server).is_none());
-        let was_running = |cluster: &ClusterKey| state.end_of(*cluster).frame >= failure.last.at.frame;
-        let beside = failure
-            .seen_beside
-            .filter(|cluster| is_of_unknown_server && was_running(cluster));
-        failure.seen_in.or(beside).or_else(|| self.cluster(state))
     }
 
     /// The place where the component worked again. `None` if the episode is open, or if no further attempt was made.

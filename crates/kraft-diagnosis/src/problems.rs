@@ -169,11 +169,7 @@ impl JudgedEpisode {
     pub fn cluster(&self, state: &State) -> Option<ClusterKey> {
         let origin = &self.headline.origin;
         let of_finding = || origin.attributes.cluster_of(origin.component, state);
-        match (self.component, self.server(), self.episode.failure.seen_in) {
-            // A client may use several clusters.
-            (Component::Client(client, _), Some(server), None) => Some(state.cluster_on_path(client.host, server)),
-            _ => self.episode.cluster(state).or_else(of_finding),
-        }
+        self.episode.cluster_with(self.server(), state).or_else(of_finding)
     }
 
     /// The place where the component was seen working again. `None` if it was not.

@@ -1,12 +1,13 @@
 //! A set of episodes, by component and detail.
 
+use std::cmp::Ordering;
 use std::rc::Rc;
 
 use foldhash::HashMap;
 use kraft_protocol::util::{NameTable, OrderBy};
 
 use super::component::Component;
-use super::episode::{Detail, Episode, Failure, Persistence};
+use super::episode::{Detail, Episode, Failure};
 
 /// The episodes of each component, sorted by detail and variant. A copy shares them until they change.
 #[derive(Clone, Debug, Default)]
@@ -15,17 +16,21 @@ pub(crate) struct EpisodeStore {
     len: usize,
 }
 
+/// Compares the keys of two failures, except for their clusters.
+fn compare_in_any_cluster(left: &Failure, right: &Failure) -> Ordering {
+    // The names are only compared if all else is equal.
+    left.detail
+        .cmp(&right.detail)
+        .then_with(|| (left.variant, left.user).cmp(&(right.variant, right.user)))
+        .then_with(|| left.closed_as.cmp(&right.closed_as))
+        .then_with(|| left.symptom.info.name.cmp(right.symptom.info.name))
+}
+
 /// The index of the episode that a failure belongs to, or else the index at which to insert it.
 fn search(episodes: &[Rc<Episode>], failure: &Failure) -> Result<usize, usize> {
-    // The names are only compared if all else is equal.
     episodes.binary_search_by(|episode| {
-        episode
-            .failure
-            .detail
-            .cmp(&failure.detail)
-            .then_with(|| (episode.failure.variant, episode.failure.user).cmp(&(failure.variant, failure.user)))
-            .then_with(|| episode.failure.closed_as.cmp(&failure.closed_as))
-            .then_with(|| episode.failure.symptom.info.name.cmp(failure.symptom.info.name))
+        compare_in_any_cluster(&episode.failure, failure)
+            .then_with(|| episode.failure.cluster_in_key().cmp(&failure.cluster_in_key()))
     })
 }
 
@@ -59,6 +64,14 @@ impl EpisodeStore {
         &rest[..rest.partition_point(|episode| episode.failure.detail == detail)]
     }
 
+    /// The episodes that have the key of `failure` in any cluster.
+    pub(crate) fn in_any_cluster(&self, component: Component, failure: &Failure) -> &[Rc<Episode>] {
+        let episodes = self.of(component);
+        let order = |episode: &Rc<Episode>| compare_in_any_cluster(&episode.failure, failure);
+        let rest = &episodes[episodes.partition_point(|episode| order(episode).is_lt())..];
+        &rest[..rest.partition_point(|episode| order(episode).is_eq())]
+    }
+
     /// The episode that a failure belongs to.
     pub(crate) fn get(&self, component: Component, failure: &Failure) -> Option<&Rc<Episode>> {
         let episodes = self.of(component);
@@ -72,39 +85,6 @@ impl EpisodeStore {
         let episode = episodes.remove(search(episodes, failure).ok()?);
         self.len -= episode.weight();
         Some(episode)
-    }
-
-    /// Gives the episode that a failure belongs to a key of its own, so that the failure starts another one.
-    pub(crate) fn set_aside(&mut self, component: Component, failure: &Failure) {
-        if let Some(mut episode) = self.take(component, failure) {
-            Rc::make_mut(&mut episode).failure.closed_as = Some(episode.number);
-            self.insert(episode);
-        }
-    }
-
-    /// Keeps a failure from being merged with those of another cluster, which may have had the same addresses and client
-    /// ids. The episode of that cluster is set aside, and one of the failure's own cluster takes its place again.
-    ///
-    /// Damage stays in one episode. Its status does not depend on its length, and its expert items must be the same if
-    /// no report is prepared, in which case it has no episode.
-    pub(crate) fn switch_cluster(&mut self, component: Component, failure: &Failure) {
-        if failure.persistence() == Persistence::Damage {
-            return;
-        }
-        let current = self.get(component, failure);
-        if !current.is_some_and(|episode| episode.failure.is_of_other_cluster(failure.seen_in)) {
-            return;
-        }
-        self.set_aside(component, failure);
-
-        let identity = |it: &Failure| (it.symptom, it.variant, it.user, it.seen_in);
-        let mut episodes = self.of_detail(component, failure.detail).iter();
-        let own = episodes.rfind(|episode| identity(&episode.failure) == identity(failure));
-        if let Some(mut episode) = own.cloned() {
-            self.take(component, &episode.failure);
-            Rc::make_mut(&mut episode).failure.closed_as = None;
-            self.insert(episode);
-        }
     }
 
     /// Removes an episode for good.

@@ -103,7 +103,7 @@ fn excuse_first_start(state: &State, out: &mut Finalizer) {
         let mut later = starts.iter().filter(|(_, start)| {
             episode.failure.first.at.time < *start && episode.failure.last.at.time <= *start + delay
         });
-        is_wait && has_stopped && later.any(|(cluster, _)| episode.cluster_at_its_time(state) == Some(*cluster))
+        is_wait && has_stopped && later.any(|(cluster, _)| episode.cluster(state) == Some(*cluster))
     };
     let symptoms = [
         &NOT_RUNNING[..],

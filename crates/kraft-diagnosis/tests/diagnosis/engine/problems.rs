@@ -5,9 +5,10 @@ use kraft_net::{Side, seen};
 use kraft_report::{NotReadReason, Report, Verdict};
 use kraft_testing::recordings::{cause_of, only_alarm, report_of_recording};
 use kraft_testing::reports::report;
-use kraft_testing::scenario::{HOST_1, HOST_2, Scenario};
+use kraft_testing::scenario::{CONTROLLER, CONTROLLER_2, HOST_1, HOST_2, Scenario};
 use kraft_testing::scenes::clients::produce_to;
 use kraft_testing::scenes::messages::{accepted, registration};
+use kraft_testing::scenes::progress::with_clusters;
 
 const NOT_LEADER_OR_FOLLOWER: i16 = 6;
 
@@ -202,6 +203,26 @@ fn the_most_specific_cause_leads() {
         cause_of(only_alarm(&report)),
         "The OAUTHBEARER token had expired 1 s before this authentication"
     );
+}
+
+#[test]
+fn a_client_that_fails_in_two_clusters_in_turn_only_recovers_in_the_one_that_accepts_it() {
+    let counts = |ids| {
+        let mut scenario = with_clusters(ids);
+        scenario.client_id = "shop";
+        let [first, second] = [CONTROLLER, CONTROLLER_2].map(|broker| scenario.connect_to(HOST_1, broker));
+        // No message shows the cluster of this broker, so its failure continues the last episode.
+        let unidentified = scenario.connect_to(HOST_1, HOST_2);
+        for connection in [first, second, first, second, unidentified, first] {
+            scenario.pause(1000);
+            produce_to(&mut scenario, connection, "orders", [0], TOPIC_AUTHORIZATION_FAILED);
+        }
+        produce_to(&mut scenario, first, "orders", [0], 0);
+        let report = report(&scenario);
+        (report.problems.len(), report.resolved.len())
+    };
+    assert_eq!(counts(["one", "one"]), (0, 1));
+    assert_eq!(counts(["one", "two"]), (1, 1));
 }
 
 /// The report after one Produce request for each host, topic and error code. All producers have the same client id.

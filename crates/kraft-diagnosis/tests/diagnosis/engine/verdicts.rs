@@ -70,16 +70,19 @@ fn in_new_clusters(frames: &[Frame]) -> Vec<Frame> {
 
     let mut frames = frames.to_vec();
     frames.retain(|frame| addresses(frame).is_some());
+    let mut changed_ids = 0;
     for (_, bytes) in &mut frames {
         for start in 0..bytes.len() - ID_LENGTH {
             if is_id(&bytes[start..=start + ID_LENGTH]) {
                 bytes[start + 1..start + 4].copy_from_slice(b"new");
+                changed_ids += 1;
             }
         }
         for number_at in [TCP_AT + 4, TCP_AT + 8] {
             bytes[number_at] = bytes[number_at].wrapping_add(77);
         }
     }
+    assert!(changed_ids > 0, "the capture should have a cluster id");
     frames
 }
 
