@@ -11,6 +11,7 @@ use kraft_protocol::bytes::{DecodeStop, StopReason};
 use kraft_protocol::decode::avro::AvroDecoder;
 use kraft_protocol::util::{Direction, PduId, TimeDelta, TopicList};
 use kraft_report::{EvidenceLog, Marks, Taps};
+use kraft_state::Reassembly;
 
 use super::convert::byte_slice;
 use super::demand::warn_of_unnamed_topic;
@@ -42,10 +43,16 @@ unsafe extern "C" fn kraft_file_opened(
     session_timeout_ms: u32,
     verifies_all_records: c_int,
     reassembles: c_int,
+    reassembles_out_of_order: c_int,
     topic_names_file: *const c_char,
 ) {
     // SAFETY: as the caller promises.
     let topic_names = catch_panic(|| read_topic_names(&unsafe { CStr::from_ptr(topic_names_file) }.to_string_lossy()));
+    let reassembly = match (reassembles != 0, reassembles_out_of_order != 0) {
+        (false, _) => Reassembly::Off,
+        (true, false) => Reassembly::InOrder,
+        (true, true) => Reassembly::AnyOrder,
+    };
     with_plugin(|plugin| {
         let mut ports = Ports::default();
         // SAFETY: as the caller promises.
@@ -58,7 +65,7 @@ unsafe extern "C" fn kraft_file_opened(
             topic_names: topic_names.unwrap_or_default(),
             session_timeout: Some(TimeDelta::from_millis(session_timeout_ms.into())),
             verifies_all_records: verifies_all_records != 0,
-            is_reassembly_off: reassembles == 0,
+            reassembly,
             frontend: demand::frontend(),
             session_resets: demand::session_resets(),
             ..AnalysisOptions::default()

@@ -196,6 +196,42 @@ fn out_of_order_reassembly_loses_everything_after_a_gap() {
     assert_eq!(["FALSE", "TRUE"].map(messages), [9, 1]);
 }
 
+#[test]
+fn out_of_order_segments_only_explain_unread_bytes_if_they_are_not_reassembled() {
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(CLIENT_PORT, BROKER_PORT);
+    send(&mut writer, &mut connection, Client, &request(VERSION, 1, "shop", 100));
+    send(&mut writer, &mut connection, Server, &response(VERSION, 1, 1));
+
+    let swapped = request(VERSION, 2, "shop", 100);
+    let (head, tail) = swapped.split_at(50);
+    connection.lose(Client, head.len());
+    writer.send(&mut connection, Client, tail);
+    writer.retransmit(&mut connection, Client, swapped.len() as u32, head);
+    connection.lose(Client, tail.len());
+    send(&mut writer, &mut connection, Server, &response(VERSION, 2, 1));
+    writer.send(&mut connection, Client, &[0xff; 20]);
+
+    let file = tshark().write("swap-and-junk.pcap", &writer.finish());
+    let reassembled = read(&[
+        "-o",
+        "tcp.reassemble_out_of_order:TRUE",
+        "-r",
+        &file,
+        "-z",
+        "kraft,json",
+    ]);
+    let [offline, by_default, _] = reports(&file);
+    let not_read = |report: Report| Vec::from_iter(report.not_read.iter().map(|entry| entry.text.to_string()));
+    let junk = "20 bytes could not be read as Kafka requests or their responses, on a connection to 10.20.0.2:9092";
+    assert_eq!(not_read(offline), [junk]);
+    assert_eq!(not_read(reassembled), [junk]);
+    assert_eq!(
+        not_read(by_default),
+        ["Segments are out of order, and not all messages were read, on a connection to 10.20.0.2:9092"]
+    );
+}
+
 /// A Heartbeat v3 request, which is not flexible, and its response.
 fn heartbeat(id: u8) -> [Vec<u8>; 2] {
     let header = [0, 0, 0, 31, 0, 12, 0, 3, 0, 0, 0, id];

@@ -101,20 +101,6 @@ impl Analysis {
         self.state.connection_mut(id).transport.gaps.lacks_start = true;
     }
 
-    /// Records that the plaintext that was [skipped](Analysis::on_skipped_plaintext) before the first request of a
-    /// connection stays unread. Only Wireshark may pass such bytes again.
-    pub fn give_up_skipped_plaintext(&mut self, id: ConnectionId) {
-        let stream = self.current_stream().map(|(stream, _)| stream);
-        let Some(stream) = stream.filter(|stream| stream.has_skipped_plaintext()) else {
-            return;
-        };
-        let skipped = stream.skipped_plaintext;
-        self.on_missed_start(id);
-        for (read, bytes) in self.state.connection_mut(id).transport.read.iter_mut().zip(skipped) {
-            read.unidentified = read.unidentified.saturating_add(bytes);
-        }
-    }
-
     /// Counts an incomplete message from `sender` whose bytes the host has evicted.
     pub fn on_evicted_message(&mut self, id: ConnectionId, sender: Side) {
         self.state.connection_mut(id).transport.read[sender as usize].evicted_messages += 1;

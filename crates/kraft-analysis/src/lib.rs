@@ -62,8 +62,6 @@ pub struct Analysis {
     engine: Engine,
     /// The checker of record batches, whose violations only a report shows.
     batches: BatchChecker,
-    /// See [`AnalysisOptions::is_reassembly_off`].
-    is_reassembly_off: bool,
     /// The TCP segment of the current frame, in the first pass.
     segment: Option<CurrentSegment>,
     /// The last DNS messages, to recognize their duplicates.
@@ -79,7 +77,6 @@ impl Analysis {
     /// Creates an analysis that has seen no frames.
     pub fn new(options: AnalysisOptions) -> Analysis {
         let mut analysis = Analysis {
-            is_reassembly_off: options.is_reassembly_off,
             evicts_departed: options.evicts_departed,
             ..Analysis::default()
         };
@@ -90,6 +87,7 @@ impl Analysis {
         let capture = &mut analysis.state.capture;
         capture.ports = options.ports;
         capture.coverage.frontend = options.frontend;
+        capture.coverage.reassembly = options.reassembly;
         capture.coverage.session_resets = options.session_resets;
         analysis
     }
@@ -134,14 +132,7 @@ impl Analysis {
     pub fn dissect(&mut self, pdu: &Pdu, pass: Pass, tape: &mut Tape) -> Dissection {
         tape.begin_message(pdu.captured.len());
         let (mut dissection, new_pdu) = identify(pdu, pass, &mut self.state);
-        read::decode_pdu(
-            &mut dissection,
-            pdu,
-            pass,
-            self.is_reassembly_off,
-            &mut self.state,
-            tape,
-        );
+        read::decode_pdu(&mut dissection, pdu, pass, &mut self.state, tape);
         if pass == Pass::First {
             self.update_cluster(&dissection, pdu, tape);
         }

@@ -3,7 +3,7 @@
 use kraft_diagnosis::AnalysisDepth;
 use kraft_net::ports::Ports;
 use kraft_protocol::util::{TimeDelta, TopicList};
-use kraft_state::Frontend;
+use kraft_state::{Frontend, Reassembly};
 
 /// The settings of an [`Analysis`](super::Analysis). By default, it collects everything that a report needs.
 #[derive(Clone, Debug, Default)]
@@ -16,8 +16,8 @@ pub struct AnalysisOptions {
     pub session_timeout: Option<TimeDelta>,
     /// Whether a report checks the records of all batches, and not only of a sample.
     pub verifies_all_records: bool,
-    /// Whether the user has turned off the reassembly of messages from TCP segments.
-    pub is_reassembly_off: bool,
+    /// How the host reassembles messages from TCP segments.
+    pub reassembly: Reassembly,
     /// Whether departed clients and empty groups are evicted. The plugin keeps them, because a later pass reads them.
     pub evicts_departed: bool,
     /// The kind of program that reads the capture. Remedies name its options.

@@ -9,26 +9,19 @@ use kraft_protocol::schema::messages::{FETCH_SNAPSHOT_RESPONSE, PRODUCE_REQUEST}
 use kraft_protocol::schema::{self, header};
 use kraft_protocol::util::Direction;
 use kraft_protocol::views::View;
-use kraft_state::State;
 use kraft_state::pdu::{Dissection, Pass, Pdu, first_fatal_fault};
+use kraft_state::{Reassembly, State};
 use smallvec::SmallVec;
 
 use super::snapshot;
 
 /// Decodes the bytes of a PDU onto the tape, and adds the decoded message types to `dissection`.
-pub(crate) fn decode_pdu(
-    dissection: &mut Dissection,
-    pdu: &Pdu,
-    pass: Pass,
-    is_reassembly_off: bool,
-    state: &mut State,
-    tape: &mut Tape,
-) {
+pub(crate) fn decode_pdu(dissection: &mut Dissection, pdu: &Pdu, pass: Pass, state: &mut State, tape: &mut Tape) {
     let mut reader = ByteReader::new(pdu.captured, pdu.length);
     let may_contain_secrets = dissection.may_hide_secrets();
 
     if dissection.kind == PduKind::Stray {
-        let fault = stray_fault(dissection, pdu, is_reassembly_off);
+        let fault = stray_fault(dissection, pdu, state.capture.coverage.reassembly);
         tape.add_fault(header::UNDECODED, 0, pdu.length, fault);
     } else {
         let has_valid_size = decode_size_prefix(&mut reader, tape);
@@ -111,12 +104,12 @@ fn hide_echoed_secrets(dissection: &Dissection, pdu: &Pdu, pass: Pass, echoes: &
 }
 
 /// The fault that describes bytes outside of any known message.
-fn stray_fault(dissection: &Dissection, pdu: &Pdu, is_reassembly_off: bool) -> Fault {
+fn stray_fault(dissection: &Dissection, pdu: &Pdu, reassembly: Reassembly) -> Fault {
     if dissection.id.is_none() {
         Fault::NotInFirstPass
     } else if dissection.direction == Direction::Response && detect_foreign_protocol(pdu.captured).is_some() {
         Fault::OtherProtocol
-    } else if is_reassembly_off {
+    } else if reassembly == Reassembly::Off {
         Fault::NotReassembled
     } else {
         Fault::Unframed

@@ -5,7 +5,9 @@ use std::net::{IpAddr, SocketAddr};
 
 use kraft_analysis::{Analysis, Dissection, IncomingSegment, Pass, Pdu, SegmentProtocol, TlsSegment, topic_ids};
 use kraft_net::tls::{record_length, record_or_junk_length};
-use kraft_net::{HEADER_TO_CLIENT_ID, PduLength, Route, Segment, Side, pdu_length, proxy, starts_with_http_request};
+use kraft_net::{
+    HEADER_TO_CLIENT_ID, PduLength, Route, Segment, Side, TcpStream, pdu_length, proxy, starts_with_http_request,
+};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::{METADATA_TOPIC_ID, RecordsWanted};
 use kraft_protocol::util::{ConnectionId, NameTable};
@@ -584,7 +586,13 @@ impl PduSplitter<'_, '_> {
         let route = self.route();
         let id = self.sink.analysis.add_connection(&route);
         self.sink.analysis.set_client(id, self.sender);
-        self.sink.analysis.give_up_skipped_plaintext(id);
+        let streams = &self.sink.analysis.state().connections.streams;
+        if streams
+            .get(self.stream.index)
+            .is_some_and(TcpStream::has_skipped_plaintext)
+        {
+            self.sink.analysis.on_missed_start(id);
+        }
         self.stream.connection = Some(id);
         self.stream.dissect_as = DissectAs::Tls;
         Some(id)

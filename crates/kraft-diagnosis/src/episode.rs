@@ -562,7 +562,7 @@ impl Failure {
 
     /// The cluster in the key of the failure's episode, if it is [kept apart](Failure::is_kept_apart).
     pub(crate) fn cluster_in_key(&self) -> Option<ClusterKey> {
-        self.seen_in.filter(|_| self.is_kept_apart)
+        if self.is_kept_apart { self.seen_in } else { None }
     }
 
     /// Whether the failure is known to be in another cluster than this one, which is `None` if it is unknown.

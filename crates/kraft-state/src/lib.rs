@@ -42,7 +42,7 @@ mod topic_names;
 mod update;
 
 pub use capture::coverage::{
-    ByteAccount, Coverage, Frontend, UnreadBytes, UnreadExample, UnreadReason, count_with_example,
+    ByteAccount, Coverage, Frontend, Reassembly, UnreadBytes, UnreadExample, UnreadReason, count_with_example,
 };
 pub use capture::gaps::Senders;
 pub use client::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName, is_like_broker};

@@ -222,7 +222,7 @@ void kraft_register_reports(void);
 void kraft_warn_of_unfilled_fields(int protocol);
 void kraft_warn_of_builtin_details(void);
 void kraft_file_opened(const range_t *controller_ports, const range_t *tls_ports, guint32 session_timeout_ms,
-    gboolean verifies_all_records, gboolean reassembles, const char *topic_names_file);
+    gboolean verifies_all_records, gboolean reassembles, gboolean reassembles_out_of_order, const char *topic_names_file);
 void kraft_set_schema_folder(const char *folder);
 gboolean kraft_is_avro_referenced(void);
 void kraft_add_builtin_port(guint16 port);

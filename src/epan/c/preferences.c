@@ -54,13 +54,14 @@ kraft_register_preferences(void)
 /* The controller ports from the preference. */
 static range_t *controller_ports;
 
+/* The value of a boolean preference of TCP, or `by_default` if Wireshark does not have it. */
 static gboolean
-does_tcp_desegment(void)
+tcp_preference(const char *name, gboolean by_default)
 {
     module_t *tcp = prefs_find_module("tcp");
-    pref_t *preference = tcp ? prefs_find_preference(tcp, "desegment_tcp_streams") : NULL;
+    pref_t *preference = tcp ? prefs_find_preference(tcp, name) : NULL;
 
-    return !preference || prefs_get_bool_value(preference, pref_current);
+    return preference ? prefs_get_bool_value(preference, pref_current) : by_default;
 }
 
 static void
@@ -76,9 +77,12 @@ add_broker_port(guint32 port, gpointer data _U_)
 void
 kraft_start_analysis(void)
 {
+    const gboolean reassembles = kraft_prefs.desegment && tcp_preference("desegment_tcp_streams", TRUE);
+
     controller_ports = range_copy(wmem_file_scope(), prefs_get_range_value("kraft", "tcp.port"));
     kraft_file_opened(controller_ports, prefs_get_range_value("kraft", "tls.port"), kraft_prefs.session_timeout_ms,
-        kraft_prefs.verifies_all_records, kraft_prefs.desegment && does_tcp_desegment(), topic_names_file ? topic_names_file : "");
+        kraft_prefs.verifies_all_records, reassembles, tcp_preference("reassemble_out_of_order", FALSE),
+        topic_names_file ? topic_names_file : "");
     range_foreach(broker_ports, add_broker_port, NULL);
     kraft_prefs.has_schema_folder = kraft_prefs.schema_folder && kraft_prefs.schema_folder[0] != '\0';
     kraft_set_schema_folder(kraft_prefs.has_schema_folder ? kraft_prefs.schema_folder : NULL);

@@ -10,7 +10,7 @@ use kraft_net::ports::is_well_known_port;
 use kraft_net::{DecryptionFailure, DecryptionOutcome, Framer, SentPayload, Side, TcpStream, TlsSession};
 
 use crate::State;
-use crate::capture::coverage::{ByteAccount, ReadProgress, UnreadExample, UnreadReason};
+use crate::capture::coverage::{ByteAccount, ReadProgress, Reassembly, UnreadExample, UnreadReason};
 use crate::connection::Connection;
 use crate::thresholds::{MAX_NORMAL_WAIT, TRANSIT};
 
@@ -80,10 +80,11 @@ impl State {
         if unexplained > 0 {
             let example = halves[0].example();
             let is_out_of_order = stream.tcp.sent.iter().any(|sent| sent.is_out_of_order);
+            let needs_order = self.capture.coverage.reassembly == Reassembly::InOrder;
             let reason = match connection {
                 None if self.capture.ports.builtin.contains(&example.server.port) => UnreadReason::BuiltinDissector,
                 None if self.is_surveyed_tls(stream) => UnreadReason::Encrypted,
-                Some(_) if is_out_of_order && !stream.has_skipped_plaintext() => UnreadReason::OutOfOrder,
+                Some(_) if is_out_of_order && needs_order => UnreadReason::OutOfOrder,
                 _ => UnreadReason::Unrecognized,
             };
             account.add_unread(reason, 1, unexplained, example);
@@ -304,6 +305,7 @@ impl HalfAccount<'_> {
             taken
         };
 
+        let skipped = take(self.skipped_for_good().into());
         let unidentified = take(self.read.unidentified.into());
         account.decoded += take(self.stream.tcp.sent[self.sender as usize].proxy_header.into());
         account.cut_off += take(self.in_transit_at_start().into());
@@ -321,7 +323,16 @@ impl HalfAccount<'_> {
                 account.decoded += take(u64::MAX);
             }
         }
-        unidentified + rest
+        skipped + unidentified + rest
+    }
+
+    /// The number of bytes of plaintext that were skipped and never read. It is only known if the offline reader has
+    /// decrypted them, because Wireshark may pass such bytes again.
+    fn skipped_for_good(&self) -> u32 {
+        match self.stream.decryption {
+            Some(_) => self.stream.skipped_plaintext[self.sender as usize],
+            None => 0,
+        }
     }
 
     /// The maximum number of bytes that may belong to exchanges that began before the capture.

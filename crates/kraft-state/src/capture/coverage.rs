@@ -21,6 +21,8 @@ pub struct Coverage {
     pub session_resets: u64,
     /// The kind of program that reads the capture.
     pub frontend: Frontend,
+    /// How that program reassembles messages.
+    pub reassembly: Reassembly,
     /// The number of messages of which the analysis lacks a part because of a limit, and the frame of the first one.
     pub oversized_messages: Option<(u64, u32)>,
 
@@ -41,6 +43,18 @@ pub enum Frontend {
     CommandLine,
     /// Wireshark.
     Gui,
+}
+
+/// How the host reassembles messages from TCP segments. In Wireshark, this depends on preferences.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Reassembly {
+    /// The user has turned it off.
+    Off,
+    /// Only segments that were captured in order are reassembled. This is Wireshark's default.
+    InOrder,
+    /// Segments are put in order first. The offline reader always does that.
+    #[default]
+    AnyOrder,
 }
 
 /// The reason why bytes were not read. Each one says what its [`UnreadBytes::count`] counts.
@@ -66,8 +80,8 @@ pub enum UnreadReason {
     BuiltinDissector,
     /// Connections have data that belongs to no request, or to no response with a known request.
     Unrecognized,
-    /// Connections have unrecognized data and also out-of-order segments, which Wireshark does not reassemble by
-    /// default.
+    /// Connections have unrecognized data, and also out-of-order segments that the host [does not
+    /// reassemble](Reassembly::InOrder).
     OutOfOrder,
     /// Messages were never completed.
     Incomplete,
