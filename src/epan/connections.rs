@@ -169,6 +169,12 @@ unsafe extern "C" fn kraft_on_unrecognized_plaintext(plaintext: *const sys::kraf
     });
 }
 
+/// See [`kraft_analysis::Analysis::on_repeated_plaintext`].
+#[unsafe(no_mangle)]
+extern "C" fn kraft_on_repeated_plaintext(length: u32) {
+    with_plugin(|plugin| plugin.analysis.on_repeated_plaintext(length));
+}
+
 /// Reads a DNS message in the first pass.
 ///
 /// # Safety

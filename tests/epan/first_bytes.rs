@@ -1,6 +1,6 @@
 //! Tests that connections to unlisted ports are read from their first byte, however that is split into segments.
 
-use kraft::{NotReadReason, Verdict};
+use kraft::{NotReadReason, Report, Verdict};
 use kraft_testing::accidents::with_first_bytes_apart;
 use kraft_testing::capture_writer::{CaptureWriter, End, with_ports_mapped};
 use kraft_testing::frames::{frames_in, pcap};
@@ -28,6 +28,27 @@ fn send(writer: &mut CaptureWriter, client: u16, segments: &[&[u8]], requests: i
     }
 }
 
+fn on_listed_port(capture: &[u8]) -> Vec<u8> {
+    with_ports_mapped(capture, |port| if port == 7777 { 9093 } else { port })
+}
+
+/// Encrypts each segment as a TLS record. Returns the reports of the offline reader, and of tshark in one pass and in two.
+fn reports_with_tls(name: &str, capture: &[u8]) -> [Report; 3] {
+    let options = TwinOptions {
+        encrypts_all: true,
+        ..TwinOptions::default()
+    };
+    let twin = TlsTwin::of(&frames_in(capture), options);
+    let file = tshark().write(&format!("{name}.pcap"), &pcap(&twin.frames));
+    let keys = tshark().write(&format!("{name}.keys"), twin.key_log.as_bytes());
+    let option = format!("tls.keylog_file:{keys}");
+
+    let offline = kraft::Reader::new().file(&file).keys(&keys).report();
+    let [one_pass, two_passes] =
+        ["-n", "-2"].map(|passes| read(&[passes, "-r", &file, "-o", &option, "-z", "kraft,json"]));
+    [offline.expect("the capture should be readable"), one_pass, two_passes]
+}
+
 #[test]
 fn a_first_request_is_read_wherever_it_is_split() {
     let both = [1, 2].map(|id| produce::request(9, id, "web", 10)).concat();
@@ -38,22 +59,18 @@ fn a_first_request_is_read_wherever_it_is_split() {
             "pipelined",
             vec![&both[..4], &both[4..inside_second], &both[inside_second..]],
         ),
+        ("client id", vec![&both[..15], &both[15..]]),
         ("pairs", both.chunks(2).collect()),
     ];
     for (name, segments) in cases {
         let mut writer = CaptureWriter::new();
         send(&mut writer, CLIENT_PORT, &segments, 2);
         let capture = writer.finish();
-        let twin = TlsTwin::of(&frames_in(&capture), TwinOptions::default());
-        let keys = format!(
-            "tls.keylog_file:{}",
-            tshark().write("first-bytes.keys", twin.key_log.as_bytes())
-        );
-        let mut reports = vec![kraft::report_from(&capture[..]).expect("the capture should be valid")];
-        for bytes in [capture, pcap(&twin.frames)] {
-            let file = tshark().write("first-bytes.pcap", &bytes);
-            reports.extend(["-n", "-2"].map(|passes| read(&[passes, "-r", &file, "-o", &keys, "-z", "kraft,json"])));
-        }
+        let file = tshark().write("first-bytes.pcap", &capture);
+        let mut reports = vec![kraft::report(&file).expect("the capture should be readable")];
+        reports.extend(["-n", "-2"].map(|passes| read(&[passes, "-r", &file, "-z", "kraft,json"])));
+        reports.extend(reports_with_tls("first-bytes-tls", &capture));
+        reports.extend(reports_with_tls("first-bytes-tls", &on_listed_port(&capture)));
         for (index, report) in reports.iter().enumerate() {
             assert_eq!(
                 (report.capture.messages, &report.not_read),
@@ -62,6 +79,32 @@ fn a_first_request_is_read_wherever_it_is_split() {
             );
         }
     }
+}
+
+#[test]
+fn plaintext_before_the_first_request_is_unread() {
+    let line: &[u8] = b"PROXY TCP4 10.0.0.1 10.0.0.2 1 2\r\n";
+    let request = produce::request(9, 1, "web", 10);
+    let [whole, prefix_apart] = [vec![line, &request], vec![line, &request[..4], &request[4..]]].map(|segments| {
+        let mut writer = CaptureWriter::new();
+        send(&mut writer, CLIENT_PORT, &segments, 1);
+        writer.finish()
+    });
+
+    let assert_line_is_unread = |report: Report, port: u16| {
+        let texts = Vec::from_iter(report.not_read.iter().map(|item| item.text.to_string()));
+        let start = "34 bytes could not be read as Kafka requests or their responses";
+        assert_eq!(texts, [format!("{start}, on a connection to 10.20.0.2:{port}")]);
+    };
+    for report in reports_with_tls("skipped-plaintext", &prefix_apart) {
+        assert_eq!(report.capture.messages, 2);
+        assert_line_is_unread(report, 7777);
+    }
+
+    // Here, the heuristic and the dissector of the port both get the line. The offline reader gives the connection up.
+    let [_, one_pass, two_passes] = reports_with_tls("skipped-plaintext", &on_listed_port(&whole));
+    assert_line_is_unread(one_pass, 9093);
+    assert_line_is_unread(two_passes, 9093);
 }
 
 #[test]
@@ -133,18 +176,7 @@ fn another_protocol_at_a_known_server_is_not_said_to_lack_its_secrets() {
                 writer.send(&mut connection, End::Client, request);
                 writer.send(&mut connection, End::Server, response);
             }
-            let options = TwinOptions {
-                encrypts_all: true,
-                ..TwinOptions::default()
-            };
-            let twin = TlsTwin::of(&frames_in(&writer.finish()), options);
-            let file = tshark().write("other-plaintext.pcap", &pcap(&twin.frames));
-            let keys = tshark().write("other-plaintext.keys", twin.key_log.as_bytes());
-            let option = format!("tls.keylog_file:{keys}");
-
-            let offline = kraft::Reader::new().file(&file).keys(&keys).report();
-            let plugin = read(&["-r", &file, "-o", &option, "-z", "kraft,json"]);
-            for report in [offline.expect("the capture should be readable"), plugin] {
+            for report in reports_with_tls("other-plaintext", &writer.finish()) {
                 let reasons = Vec::from_iter(report.not_read.iter().map(|item| item.reason));
                 assert_eq!(reasons, expected, "{port}: {report}");
                 assert!(report.notes.is_empty(), "{port}: {:?}", report.notes);

@@ -3,7 +3,6 @@
 use kraft_diagnosis::Engine;
 use kraft_net::{Segment, Side, starts_with_http_request};
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, NameKind, NameTable, PduId};
-use kraft_state::Connection;
 
 use super::Analysis;
 
@@ -14,8 +13,8 @@ impl Analysis {
         self.state.record_decrypted(id, sender, length);
     }
 
-    /// Records that `length` bytes from `sender` were decrypted on the stream with this index, and start no request. Unless
-    /// a later one is decoded, the whole connection counts as unread.
+    /// Records that `length` bytes from `sender` were decrypted on the stream with this index, and start no request. If
+    /// the stream counts as Kafka traffic, they are unread. So is all the rest, unless a later request is decoded.
     pub fn on_skipped_plaintext(&mut self, stream: u32, sender: Side, length: u32) {
         let stream = self.state.connections.streams.stream_mut(stream);
         let skipped = &mut stream.skipped_plaintext[sender as usize];
@@ -38,21 +37,33 @@ impl Analysis {
     /// Processes plaintext that Wireshark has decrypted from the current segment, and in which it has found no request.
     /// If the client has sent it, the connection no longer counts as one that cannot be decrypted.
     pub fn on_unrecognized_plaintext(&mut self, plaintext: &Segment) {
-        let Some((stream, sender)) = self.current_stream() else {
+        let Some((stream, sender)) = self.current_stream_index() else {
             return;
         };
-        let Some(id) = stream.connection else { return };
-        let Connection { tls, transport, .. } = self.state.connection_mut(id);
-        let Some(stream) = transport.stream else { return };
-        if tls.reader.session().is_none_or(|session| session.client != sender) {
+        // On an unknown port, there is no connection before the first request.
+        if let Some(id) = self.state.connections.streams.stream_mut(stream).connection {
+            let tls = &mut self.state.connection_mut(id).tls;
+            let Some(session) = tls.reader.session() else { return };
+            if session.client == sender {
+                if starts_with_http_request(plaintext.captured) {
+                    self.release_tls(stream);
+                    return;
+                }
+                tls.count_plaintext(sender, plaintext.length);
+            }
+        }
+        self.on_skipped_plaintext(stream, sender, plaintext.length);
+    }
+
+    /// Records that the last `length` bytes of unrecognized plaintext from the current sender are dissected after all:
+    /// because of their port, or together with the next record. Does nothing if there are none.
+    pub fn on_repeated_plaintext(&mut self, length: u32) {
+        let Some((stream, sender)) = self.current_stream_index() else {
             return;
-        }
-        if starts_with_http_request(plaintext.captured) {
-            self.release_tls(stream);
-        } else {
-            tls.count_plaintext(sender, plaintext.length);
-            self.on_skipped_plaintext(stream, sender, plaintext.length);
-        }
+        };
+        let stream = self.state.connections.streams.stream_mut(stream);
+        let skipped = &mut stream.skipped_plaintext[sender as usize];
+        *skipped = skipped.saturating_sub(length);
     }
 
     /// Starts a frame with Kafka in the first pass.

@@ -168,10 +168,16 @@ impl Analysis {
             .is_some_and(|segment| segment.tracked.stream == index)
     }
 
+    /// Like [`current_stream`](Analysis::current_stream), with the index of the stream.
+    pub(crate) fn current_stream_index(&self) -> Option<(u32, Side)> {
+        let tracked = &self.segment.as_ref()?.tracked;
+        Some((tracked.stream, tracked.sender))
+    }
+
     /// The stream and the sender of the current segment. Returns `None` if the frame has no TCP header.
     pub(crate) fn current_stream(&self) -> Option<(&TcpStream, Side)> {
-        let tracked = &self.segment.as_ref()?.tracked;
-        Some((self.state.connections.streams.get(tracked.stream)?, tracked.sender))
+        let (index, sender) = self.current_stream_index()?;
+        Some((self.state.connections.streams.get(index)?, sender))
     }
 
     /// The route of the current segment, which knows about the handshake. Returns `None` if a payload with this `route`

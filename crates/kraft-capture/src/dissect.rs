@@ -6,7 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 use kraft_analysis::{Analysis, Dissection, IncomingSegment, Pass, Pdu, SegmentProtocol, TlsSegment, topic_ids};
 use kraft_net::tls::{record_length, record_or_junk_length};
 use kraft_net::{
-    HEADER_TO_CLIENT_ID, PduLength, Route, Segment, Side, TcpStream, pdu_length, proxy, starts_with_http_request,
+    HEADER_TO_CLIENT_ID, PduLength, Route, Segment, Side, TcpStream, is_request_fragment, pdu_length, proxy,
+    starts_with_http_request,
 };
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::{METADATA_TOPIC_ID, RecordsWanted};
@@ -521,10 +522,11 @@ impl PduSplitter<'_, '_> {
             self.release_tls();
             return None;
         }
+        if self.stream.connection.is_none() && self.is_too_short_to_tell(chunk) {
+            return Some(PartialPdu::UNDECIDED);
+        }
         let id = match self.stream.connection {
             Some(id) => id,
-            // Some clients send the size prefix in a record of its own.
-            None if chunk.length < HEADER_TO_CLIENT_ID => return Some(PartialPdu::UNDECIDED),
             None => self.recognize_plaintext(chunk, tls)?,
         };
 
@@ -543,6 +545,11 @@ impl PduSplitter<'_, '_> {
         }
         self.sink.analysis.on_plaintext_start(id);
         self.split_kafka(id, chunk)
+    }
+
+    /// Whether plaintext may be recognized together with the next record. Some clients send the size prefix by itself.
+    fn is_too_short_to_tell(&mut self, chunk: StreamChunk) -> bool {
+        chunk.length < HEADER_TO_CLIENT_ID || (is_request_fragment(chunk.captured) && !self.starts_kafka(chunk))
     }
 
     /// Whether the first plaintext is HTTP, or is no Kafka request although the client has offered a protocol (ALPN).

@@ -184,6 +184,7 @@ gboolean kraft_is_tls_port(guint16 port);
 gboolean kraft_begins_tls_record(const kraft_segment *segment);
 gboolean kraft_on_tls_segment(const kraft_packet *packet, const kraft_segment *segment);
 void kraft_on_unrecognized_plaintext(const kraft_segment *plaintext);
+void kraft_on_repeated_plaintext(guint32 length);
 void kraft_on_dns_message(const kraft_packet *packet, const kraft_segment *message);
 guint32 kraft_number_in_file(guint32 shown, gint64 offset, gboolean is_first_pass);
 void kraft_on_frame(kraft_frame_time frame);

@@ -109,6 +109,7 @@ kraft_keep_joined(tvbuff_t *joined, tvbuff_t *tvb, packet_info *pinfo)
         joined_segments = wmem_tree_new(wmem_file_scope());
     wmem_tree_insert32(joined_segments, kraft_frame_of(pinfo), kept);
     kraft_on_joined_start(kraft_connection_of(pinfo), length);
+    kraft_on_repeated_plaintext(kept->fragment_length);
 }
 
 /* The buffer that was kept for a segment, as a new data source; NULL if there is none. */

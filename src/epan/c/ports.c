@@ -130,11 +130,16 @@ dissect_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
     return kraft_dissect_segment(tvb, pinfo, tree, &caller);
 }
 
+/* The key of a frame's last plaintext that the heuristic has declined. TLS then offers it to the dissector of its port. */
+#define DECLINED_PLAINTEXT 0
+
 static int
 dissect_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
 {
     kraft_caller caller = kraft_caller_of(pinfo, NULL);
 
+    if (tvb == p_get_proto_data(pinfo->pool, pinfo, proto_kraft_gate, DECLINED_PLAINTEXT))
+        kraft_on_repeated_plaintext(tvb_reported_length(tvb));
     caller.is_decrypted = TRUE;
     return kraft_dissect_segment(tvb, pinfo, tree, &caller);
 }
@@ -286,8 +291,10 @@ heuristic_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
         const kraft_segment plaintext = kraft_segment_of(tvb, NULL);
 
         /* Otherwise, the analysis would only see the records, and say that their secrets are missing. */
-        if (!PINFO_FD_VISITED(pinfo) && caller.layer == KRAFT_FROM_TLS)
+        if (!PINFO_FD_VISITED(pinfo) && caller.layer == KRAFT_FROM_TLS) {
             kraft_on_unrecognized_plaintext(&plaintext);
+            p_add_proto_data(pinfo->pool, pinfo, proto_kraft_gate, DECLINED_PLAINTEXT, tvb);
+        }
         return FALSE;
     }
     if (caller.layer == KRAFT_FROM_TLS)

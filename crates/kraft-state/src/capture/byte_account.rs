@@ -305,7 +305,7 @@ impl HalfAccount<'_> {
             taken
         };
 
-        let skipped = take(self.skipped_for_good().into());
+        let skipped = take(self.stream.skipped_plaintext[self.sender as usize].into());
         let unidentified = take(self.read.unidentified.into());
         account.decoded += take(self.stream.tcp.sent[self.sender as usize].proxy_header.into());
         account.cut_off += take(self.in_transit_at_start().into());
@@ -324,15 +324,6 @@ impl HalfAccount<'_> {
             }
         }
         skipped + unidentified + rest
-    }
-
-    /// The number of bytes of plaintext that were skipped and never read. It is only known if the offline reader has
-    /// decrypted them, because Wireshark may pass such bytes again.
-    fn skipped_for_good(&self) -> u32 {
-        match self.stream.decryption {
-            Some(_) => self.stream.skipped_plaintext[self.sender as usize],
-            None => 0,
-        }
     }
 
     /// The maximum number of bytes that may belong to exchanges that began before the capture.

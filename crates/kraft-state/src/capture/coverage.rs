@@ -52,7 +52,7 @@ pub enum Reassembly {
     Off,
     /// Only segments that were captured in order are reassembled. This is Wireshark's default.
     InOrder,
-    /// Segments are put in order first. The offline reader always does that.
+    /// Segments are put in order first. The offline reader does that, once it has recognized a connection.
     #[default]
     AnyOrder,
 }
