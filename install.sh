@@ -183,7 +183,8 @@ profile_folders() {
 }
 
 # Wireshark itself changes the file `recent`. The diff of BusyBox cannot leave out a file.
-checksums() (cd "$1" >/dev/null && cksum ./* 2>&1 | grep -v '/recent$')
+# cksum reports folders, such as .git, as errors, so its errors are compared, too.
+checksums() (cd "$1" >/dev/null && cksum ./* ./.* 2>&1 | grep -v '/recent$')
 is_profile_unchanged() { [[ $(checksums "$PROFILE") == "$(checksums "$1")" ]]; }
 
 # --- Removing --------------------------------------------------------------------------------------------------------

@@ -139,6 +139,15 @@ class Installer:
         self.assertIn("Kept the profile", self.install(self.uninstall))
         self.assertEqual((self.profile / "preferences").read_text(), "mine")
 
+    def test_keeps_a_profile_with_hidden_files_of_its_user(self):
+        self.install()
+        for hidden in self.profile / ".notes", self.profile / ".git/HEAD":
+            hidden.parent.mkdir(exist_ok=True)
+            hidden.write_text("mine")
+            self.assertIn("Kept the profile", self.install(self.uninstall))
+            self.assertEqual(hidden.read_text(), "mine")
+            hidden.unlink()
+
 
 class Windows(Installer, unittest.TestCase):
     name, tshark, uninstall = "kraft.dll", "tshark.exe", "-Uninstall"

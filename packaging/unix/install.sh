@@ -142,7 +142,8 @@ install_profile() {
 }
 
 # Wireshark itself changes the file `recent`. A minimal container has no diff.
-checksums() (cd "$1" && cksum ./* 2>&1 | grep -v '/recent$')
+# cksum reports folders, such as .git, as errors, so its errors are compared, too.
+checksums() (cd "$1" && cksum ./* ./.* 2>&1 | grep -v '/recent$')
 
 uninstall_profile() {
     [ -e "$1" ] || return 0

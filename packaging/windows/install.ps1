@@ -69,7 +69,7 @@ function Copy-Content([string]$from, [string]$to) {
 
 # Users change their profiles, and Wireshark changes the file `recent`.
 function Test-Unchanged {
-    foreach ($file in Get-ChildItem -LiteralPath $profileFolder -Recurse -File | Where-Object { $_.Name -ne 'recent' }) {
+    foreach ($file in Get-ChildItem -LiteralPath $profileFolder -Recurse -File -Force | Where-Object { $_.Name -ne 'recent' }) {
         $original = Join-Path $ourProfile $file.Name
         if (-not (Test-Path -LiteralPath $original)) { return $false }
         if ((Get-FileHash -LiteralPath $original).Hash -ne (Get-FileHash -LiteralPath $file.FullName).Hash) { return $false }

@@ -297,7 +297,13 @@ fn uninstalling_keeps_a_profile_that_its_user_changed() {
     let folder = empty_folder("profiles").join("KRaft");
     let remove = format!("profile_folders() {{ echo '{}'; }}; remove_profiles", folder.display());
     // Wireshark itself writes `recent`.
-    for (changed, is_kept) in [("recent", false), ("dfilter_buttons", true), ("new", true)] {
+    let cases = [
+        ("recent", false),
+        ("dfilter_buttons", true),
+        ("new", true),
+        (".hidden", true),
+    ];
+    for (changed, is_kept) in cases {
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).expect("a folder can be made");
         for file in ["preferences", "colorfilters", "dfilter_buttons", "io_graphs", "recent"] {
