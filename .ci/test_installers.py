@@ -62,7 +62,8 @@ class Installer:
         self.addCleanup(home.cleanup)
         self.home = Path(home.name)
         shutil.unpack_archive(self.archive(), self.home)
-        self.later = self.home / "wireshark-kraft/plugins/9.8" / self.name
+        self.unpacked = self.home / f"wireshark-kraft-{self.system}"
+        self.later = self.unpacked / "plugins/9.8" / self.name
         self.later.parent.mkdir()
         self.later.write_text("a plugin for a later Wireshark")
         self.data = self.home / "Anwendungs daten/Wireshark"
@@ -81,7 +82,7 @@ class Installer:
     def install(self, *arguments, fails=False, **environment):
         """Runs the installer, and returns its output."""
         paths = {"PATH": f"{self.program.parent}:{os.environ['PATH']}", "DATA": str(self.data), "VERSION": "4.4", **self.environment}
-        result = subprocess.run([*self.command, *arguments], cwd=self.home / "wireshark-kraft", env={**os.environ, **paths, **environment},
+        result = subprocess.run([*self.command, *arguments], cwd=self.unpacked, env={**os.environ, **paths, **environment},
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.assertEqual(result.returncode != 0, fails, result.stdout)
         return result.stdout
@@ -91,7 +92,7 @@ class Installer:
 
     def test_installs_and_removes(self):
         self.assertIn(f"Installed for Wireshark 4.4: {self.plugin}", self.install())
-        self.assertEqual(self.plugin.read_bytes(), (self.home / "wireshark-kraft/plugins/4.4" / self.name).read_bytes())
+        self.assertEqual(self.plugin.read_bytes(), (self.unpacked / "plugins/4.4" / self.name).read_bytes())
         self.assertTrue((self.profile / "preferences").exists())
         self.install()
         (self.profile / "recent").write_text("changed by Wireshark")
@@ -101,7 +102,7 @@ class Installer:
 
     def test_installs_and_removes_the_command(self):
         self.assertIn(f"Installed the command: {self.kraftshark}", self.install())
-        self.assertEqual(self.kraftshark.read_bytes(), (self.home / "wireshark-kraft" / self.kraftshark.name).read_bytes())
+        self.assertEqual(self.kraftshark.read_bytes(), (self.unpacked / self.kraftshark.name).read_bytes())
         self.assertIn("--controller-port", (self.user / self.completion_path).read_text())
         self.install(self.uninstall)
         self.assertEqual([path for path in self.user.rglob("*") if path.is_file()], [])
@@ -150,6 +151,7 @@ class Installer:
 
 
 class Windows(Installer, unittest.TestCase):
+    system = "windows"
     name, tshark, uninstall = "kraft.dll", "tshark.exe", "-Uninstall"
     command = "pwsh", "-NoProfile", "-File", "../with-registry.ps1"
     kraftshark_path = "Programs/kraftshark/kraftshark.exe"
@@ -181,7 +183,7 @@ class Windows(Installer, unittest.TestCase):
 
     def test_installs_a_command_that_runs_alone(self):
         self.install()
-        command = ["wine", self.kraftshark, self.home / "wireshark-kraft/example.pcap"]
+        command = ["wine", self.kraftshark, self.unpacked / "example.pcap"]
         self.assertIn("Two brokers have node.id 1", subprocess.run(command, capture_output=True, text=True).stdout)
 
     def test_uses_the_named_wireshark(self):
@@ -201,7 +203,7 @@ class Windows(Installer, unittest.TestCase):
         self.put_tshark(REAL)
         self.data.mkdir(parents=True)
         self.assertIn("Installed for Wireshark 4.4", self.install(WIRESHARK_APPDATA=str(self.data)))
-        command = [self.program, "-q", "-r", self.home / "wireshark-kraft/example.pcap", "-z", "kraft,report"]
+        command = [self.program, "-q", "-r", self.unpacked / "example.pcap", "-z", "kraft,report"]
         report = subprocess.run(command, env={**os.environ, "WIRESHARK_APPDATA": str(self.data)}, capture_output=True, text=True).stdout
         self.assertIn("Two brokers have node.id 1", report)
 
@@ -248,7 +250,7 @@ class Unix(Installer):
         self.assertEqual(self.files(), [])
 
     def test_names_a_file_that_is_missing_from_the_archive(self):
-        (self.home / "wireshark-kraft/kraftshark").unlink()
+        (self.unpacked / "kraftshark").unlink()
         self.assertIn("kraftshark is missing", self.install(fails=True))
         self.assertFalse(self.user.exists())
 

@@ -124,7 +124,7 @@ jobs:
       - run: choco install wireshark --yes --no-progress --version (Get-Content target/texts/${{ matrix.wireshark }}/version)
       - run: unzip target/files/*.zip -d target
         shell: bash
-      - run: echo. | target\wireshark-kraft\install.cmd
+      - run: echo. | target\wireshark-kraft-windows\install.cmd
         shell: cmd
       - run: python .ci/compare.py check target/texts/${{ matrix.wireshark }} "C:/Program Files/Wireshark/tshark.exe"
         env: {PYTHONUTF8: 1}
@@ -151,11 +151,11 @@ jobs:
       - run: brew install pkgconf glib
       - run: packaging/macos/build target/headers/*
       - run: unzip target/release-files/*.zip -d target
-      - run: python3 .ci/compare.py check-reports target/texts/4.4 target/wireshark-kraft/kraftshark
+      - run: python3 .ci/compare.py check-reports target/texts/4.4 target/wireshark-kraft-macos/kraftshark
       - uses: actions/upload-artifact@v4
         with: {name: "files-${{ matrix.machine }}", path: target/release-files}
       - run: brew install --cask wireshark-app
-      - run: sh target/wireshark-kraft/install.sh
+      - run: sh target/wireshark-kraft-macos/install.sh
       - run: python3 .ci/compare.py check target/texts/4.6 /Applications/Wireshark.app/Contents/MacOS/tshark
 
   release:
