@@ -254,6 +254,16 @@ class Unix(Installer):
         self.assertIn("kraftshark is missing", self.install(fails=True))
         self.assertFalse(self.user.exists())
 
+    def test_leaves_no_partial_file_if_the_disk_is_full(self):
+        self.put_program("cat", "echo 'cat: No space left on device' >&2; exit 1")
+        self.assertIn("Check the free space", self.install(fails=True))
+        self.assertEqual(list(self.kraftshark.parent.iterdir()), [])
+
+    def test_respects_the_umask_of_a_user(self):
+        self.addCleanup(os.umask, os.umask(0o077))
+        self.install()
+        self.assertEqual((self.user / ".local").stat().st_mode & 0o777, 0o700)
+
     def test_works_if_cdpath_is_exported(self):
         self.assertIn("Also installed for Wireshark 9.8", self.install(CDPATH="."))
 

@@ -3,7 +3,6 @@
 set -eu
 unset CDPATH # it makes cd print the folder
 cd "$(dirname "$0")"
-umask 022 # what is installed for all users must be readable for them
 users_path=$PATH
 PATH=$PATH:/Applications/Wireshark.app/Contents/MacOS
 
@@ -24,8 +23,9 @@ stop() {
 # Copies only the content: macOS marks downloaded files, and refuses to run or load them. A running program keeps the old file.
 copy() {
     [ -r "$1" ] || stop "$1 is missing or cannot be read. Unpack the whole archive again, then try again."
-    { mkdir -p "${2%/*}" && cat "$1" >"$2.new" && mv -f "$2.new" "$2"; } ||
-        stop "$2 cannot be written. Check the permissions of its folder, then try again."
+    mkdir -p "${2%/*}" && cat "$1" >"$2.new" && mv -f "$2.new" "$2" && return
+    rm -f "$2.new" 2>/dev/null || true
+    stop "$2 cannot be written, for the reason above. Check the free space and the permissions of its folder, then try again."
 }
 
 remove() {
@@ -41,7 +41,8 @@ install_command() {
     chmod 755 "$command.untested"
     if ! "$command.untested" --version >/dev/null; then
         rm "$command.untested"
-        stop "kraftshark does not run here, so nothing was installed. Is this the archive for $(uname -s -m)? README.txt says what it needs."
+        stop "kraftshark does not run here, for the reason above, so nothing was installed.
+It needs the archive for $(uname -s -m), a system that README.txt names, and permission to run programs in ${command%/*}."
     fi
     mv -f "$command.untested" "$command"
     for name in $shared_files; do copy "$name" "$prefix/$name"; done
@@ -101,7 +102,8 @@ Install one of these versions, or look for a newer release of the plugin."
     if [ "$loaded" != "$plugin" ]; then
         rm "$plugin"
         [ ! -e "$plugin.previous" ] || mv "$plugin.previous" "$plugin"
-        [ -z "$loaded" ] || stop "Wireshark prefers another copy of the plugin, $loaded. Update or remove that copy."
+        [ -z "$loaded" ] || stop "Wireshark prefers another copy of the plugin, $loaded. Update or remove that copy.
+If this script has installed it for all users, remove your own files with --uninstall. Then run the script with sudo to update that copy."
         stop "Wireshark does not load the plugin, so it was not installed. If Wireshark gives a reason, it is above."
     fi
     rm -f "$plugin.previous"
@@ -194,6 +196,7 @@ elif [ "$(uname -s)" = Linux ]; then
     whose=Global
     scope='for all users'
     prefix=/usr/local
+    umask 022 # what is installed for all users must be readable for them
 else
     stop "Run this without sudo: the global plugin folder is inside Wireshark.app, which is signed."
 fi
