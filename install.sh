@@ -183,7 +183,7 @@ profile_folders() {
 }
 
 # Wireshark itself changes the file `recent`. The diff of BusyBox cannot leave out a file.
-# cksum reports folders, such as .git, as errors, so its errors are compared, too.
+# For a folder, such as .git, cksum may only print an error, so its errors are compared, too.
 checksums() (cd "$1" >/dev/null && cksum ./* ./.* 2>&1 | grep -v '/recent$')
 is_profile_unchanged() { [[ $(checksums "$PROFILE") == "$(checksums "$1")" ]]; }
 
@@ -230,6 +230,8 @@ remove_profiles() {
     while read -r folder; do
         if [[ ! -d $folder || -n $(package_of "$folder/preferences") ]]; then
             continue
+        elif ! cksum </dev/null &>/dev/null; then
+            say "kept $folder, because checking it for your changes needs cksum"
         elif is_profile_unchanged "$folder"; then
             remove "$folder"
         else

@@ -259,6 +259,13 @@ class Unix(Installer):
         self.assertIn("Check the free space", self.install(fails=True))
         self.assertEqual(list(self.kraftshark.parent.iterdir()), [])
 
+    def test_keeps_the_profile_if_cksum_is_missing(self):
+        self.install()
+        (self.profile / "preferences").write_text("mine")
+        self.put_program("cksum", "exit 127")
+        self.assertIn("needs cksum", self.install(self.uninstall))
+        self.assertEqual((self.profile / "preferences").read_text(), "mine")
+
     def test_respects_the_umask_of_a_user(self):
         self.addCleanup(os.umask, os.umask(0o077))
         self.install()

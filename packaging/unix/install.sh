@@ -144,12 +144,14 @@ install_profile() {
 }
 
 # Wireshark itself changes the file `recent`. A minimal container has no diff.
-# cksum reports folders, such as .git, as errors, so its errors are compared, too.
+# For a folder, such as .git, cksum may only print an error, so its errors are compared, too.
 checksums() (cd "$1" && cksum ./* ./.* 2>&1 | grep -v '/recent$')
 
 uninstall_profile() {
     [ -e "$1" ] || return 0
-    if [ "$(checksums profiles/KRaft)" = "$(checksums "$1")" ]; then
+    if ! cksum </dev/null >/dev/null 2>&1; then
+        echo "Kept the profile KRaft, because checking it for your changes needs cksum: $1"
+    elif [ "$(checksums profiles/KRaft)" = "$(checksums "$1")" ]; then
         remove "$1"
     else
         echo "Kept the profile KRaft, because it differs from the one in this archive: $1"

@@ -322,6 +322,18 @@ fn uninstalling_keeps_a_profile_that_its_user_changed() {
 }
 
 #[test]
+fn uninstalling_keeps_the_profile_if_cksum_is_missing() {
+    let folder = empty_folder("profile-without-cksum");
+    fs::write(folder.join("preferences"), "mine").expect("a file can be written");
+    let remove = format!("profile_folders() {{ echo '{}'; }}; remove_profiles", folder.display());
+
+    let run = in_script("install.sh", &format!("cksum() {{ return 127; }}; {remove}"));
+
+    assert!(String::from_utf8_lossy(&run.stdout).contains("needs cksum"), "{run:?}");
+    assert!(folder.join("preferences").exists());
+}
+
+#[test]
 fn uninstalling_removes_only_empty_folders_of_wireshark() {
     let home = empty_folder("home");
     let folder = home.join("lib/wireshark/plugins/4.0/epan");
