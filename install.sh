@@ -182,10 +182,16 @@ profile_folders() {
     printf '%s\n' "${folders[@]}"
 }
 
-# Wireshark itself changes the file `recent`. The diff of BusyBox cannot leave out a file.
-# For a folder, such as .git, cksum may only print an error, so its errors are compared, too.
-checksums() (cd "$1" >/dev/null && cksum ./* ./.* 2>&1 | grep -v '/recent$')
-is_profile_unchanged() { [[ $(checksums "$PROFILE") == "$(checksums "$1")" ]]; }
+# Whether each file of a profile is the same as ours. Whatever cannot be compared, such as a folder, counts as a change.
+# Wireshark itself changes the file `recent`. A minimal system has neither diff nor cmp.
+is_profile_unchanged() (
+    shopt -s dotglob
+    for file in "$1"/*; do
+        [[ $file != */recent ]] || continue
+        ours=$PROFILE/${file##*/}
+        [[ -f $ours && $(<"$file") == "$(<"$ours")" ]] || return
+    done
+)
 
 # --- Removing --------------------------------------------------------------------------------------------------------
 
@@ -230,8 +236,6 @@ remove_profiles() {
     while read -r folder; do
         if [[ ! -d $folder || -n $(package_of "$folder/preferences") ]]; then
             continue
-        elif ! cksum </dev/null &>/dev/null; then
-            say "kept $folder, because checking it for your changes needs cksum"
         elif is_profile_unchanged "$folder"; then
             remove "$folder"
         else

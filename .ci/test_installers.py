@@ -259,12 +259,14 @@ class Unix(Installer):
         self.assertIn("Check the free space", self.install(fails=True))
         self.assertEqual(list(self.kraftshark.parent.iterdir()), [])
 
-    def test_keeps_the_profile_if_cksum_is_missing(self):
+    def test_keeps_a_changed_profile_if_a_tool_is_missing(self):
         self.install()
         (self.profile / "preferences").write_text("mine")
-        self.put_program("cksum", "exit 127")
-        self.assertIn("needs cksum", self.install(self.uninstall))
-        self.assertEqual((self.profile / "preferences").read_text(), "mine")
+        for tool in "grep", "cksum", "cmp", "cat":
+            self.put_program(tool, "exit 127")
+            self.assertIn("Kept the profile", self.install(self.uninstall))
+            self.assertEqual((self.profile / "preferences").read_text(), "mine")
+            self.program.with_name(tool).unlink()
 
     def test_respects_the_umask_of_a_user(self):
         self.addCleanup(os.umask, os.umask(0o077))

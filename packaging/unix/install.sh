@@ -144,15 +144,21 @@ install_profile() {
     echo "Installed the profile KRaft. To use it: Edit > Configuration Profiles."
 }
 
-# Wireshark itself changes the file `recent`. A minimal container has no diff.
-# For a folder, such as .git, cksum may only print an error, so its errors are compared, too.
-checksums() (cd "$1" && cksum ./* ./.* 2>&1 | grep -v '/recent$')
+# Whether each file of a profile is the same as ours. Whatever cannot be compared, such as a folder, counts as a change.
+# Wireshark itself changes the file `recent`. A minimal container has neither diff nor cmp.
+is_profile_unchanged() {
+    for file in "$1"/* "$1"/.*; do
+        name=${file##*/}
+        case $name in . | .. | '.*' | recent) continue ;; esac
+        ours=$(cat "profiles/KRaft/$name" 2>/dev/null) || return
+        theirs=$(cat "$file") || return
+        [ "$theirs" = "$ours" ] || return
+    done
+}
 
 uninstall_profile() {
     [ -e "$1" ] || return 0
-    if ! cksum </dev/null >/dev/null 2>&1; then
-        echo "Kept the profile KRaft, because checking it for your changes needs cksum: $1"
-    elif [ "$(checksums profiles/KRaft)" = "$(checksums "$1")" ]; then
+    if is_profile_unchanged "$1"; then
         remove "$1"
     else
         echo "Kept the profile KRaft, because it differs from the one in this archive: $1"

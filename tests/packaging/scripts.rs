@@ -322,15 +322,17 @@ fn uninstalling_keeps_a_profile_that_its_user_changed() {
 }
 
 #[test]
-fn uninstalling_keeps_the_profile_if_cksum_is_missing() {
-    let folder = empty_folder("profile-without-cksum");
+fn uninstalling_keeps_a_changed_profile_if_a_tool_is_missing() {
+    let folder = empty_folder("profile-without-tools");
     fs::write(folder.join("preferences"), "mine").expect("a file can be written");
     let remove = format!("profile_folders() {{ echo '{}'; }}; remove_profiles", folder.display());
 
-    let run = in_script("install.sh", &format!("cksum() {{ return 127; }}; {remove}"));
+    for tool in ["grep", "cksum", "cmp", "cat"] {
+        let run = in_script("install.sh", &format!("{tool}() {{ return 127; }}; {remove}"));
 
-    assert!(String::from_utf8_lossy(&run.stdout).contains("needs cksum"), "{run:?}");
-    assert!(folder.join("preferences").exists());
+        assert!(String::from_utf8_lossy(&run.stdout).contains("kept "), "{run:?}");
+        assert!(folder.join("preferences").exists(), "{tool}");
+    }
 }
 
 #[test]
