@@ -131,6 +131,7 @@ check_command_is_ours() {
 put_command() (
     built=$1 prefix=$2 command=$2/$COMMAND
     step "Installing the command kraftshark"
+    [[ ! -d $command ]] || die "$command is a folder. Move it away, then try again."
     trap 'rm -f "$command.new"' EXIT
     install -D -m 755 "$built" "$command.new" || die "$command cannot be written. Check the permissions of its folder, then try again."
     "$command.new" --version >"$scratch/stderr" 2>&1 || die "$(<"$scratch/stderr")
@@ -208,12 +209,12 @@ remove() {
     [[ -n $(package_of "$folder") ]] || (cd "$top" && rmdir --parents ".${folder#"$top"}") 2>/dev/null || true
 }
 
-# The installed files of the command.
+# The installed files of the command. A folder with such a name is the user's.
 command_files() {
     local name file
     for name in "$COMMAND" "${SHARED_FILES[@]}"; do
         for file in {"$(prefix Personal)","$(prefix Global)"}/"$name"; do
-            [[ ! -e $file ]] || printf '%s\n' "$file"
+            [[ ! -f $file ]] || printf '%s\n' "$file"
         done
     done
 }

@@ -254,6 +254,32 @@ class Unix(Installer):
         self.assertIn("kraftshark is missing", self.install(fails=True))
         self.assertFalse(self.user.exists())
 
+    def test_names_a_plugin_that_is_missing_from_the_archive(self):
+        (self.unpacked / "plugins/4.4/kraft.so").unlink()
+        self.assertIn("plugins/4.4/kraft.so is missing", self.install(fails=True))
+
+    def test_changes_nothing_without_the_rest_of_the_archive(self):
+        self.install()
+        (self.home / "install.sh").symlink_to(self.unpacked / "install.sh")
+        self.unpacked = self.home
+        for arguments in [], [self.uninstall]:
+            self.assertIn("run the install.sh in its folder", self.install(*arguments, fails=True))
+            self.assertTrue(self.kraftshark.exists())
+
+    def test_leaves_a_folder_with_the_name_of_the_command_alone(self):
+        self.kraftshark.mkdir(parents=True)
+        (self.kraftshark / "notes").write_text("mine")
+        self.assertIn("is a folder", self.install(fails=True))
+        self.install(self.uninstall)
+        self.assertEqual(os.listdir(self.kraftshark), ["notes"])
+
+    def test_installs_the_whole_profile_after_a_failed_attempt(self):
+        self.put_program("mv", f'case $* in */io_graphs) exit 1 ;; esac; exec {shutil.which("mv")} "$@"')
+        self.assertIn("io_graphs cannot be written", self.install(fails=True))
+        self.program.with_name("mv").unlink()
+        self.install()
+        self.assertCountEqual(os.listdir(self.profile), os.listdir(self.unpacked / "profiles/KRaft"))
+
     def test_leaves_no_partial_file_if_the_disk_is_full(self):
         self.put_program("cat", "echo 'cat: No space left on device' >&2; exit 1")
         self.assertIn("Check the free space", self.install(fails=True))

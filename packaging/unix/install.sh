@@ -29,15 +29,17 @@ copy() {
     fi
 }
 
+# Removes a file of ours. A folder with its name is the user's.
 remove() {
-    [ -e "$1" ] || return 0
-    rm -r "$1"
+    [ -f "$1" ] || return 0
+    rm "$1"
     echo "Removed $1"
 }
 
 # --- Command ---------------------------------------------------------------------------------------------------------
 
 install_command() {
+    [ ! -d "$command" ] || stop "$command is a folder. Move it away, then try again."
     copy kraftshark "$command.untested"
     chmod 755 "$command.untested"
     if ! "$command.untested" --version >/dev/null; then
@@ -93,7 +95,7 @@ loaded_plugin() { tshark -G plugins | grep '^kraft\.so[[:space:]]' | cut -f 4; }
 
 install_plugins() {
     versions=$(cd plugins && echo *)
-    [ -e "plugins/$version/kraft.so" ] || stop "This is Wireshark $version, but there is only a plugin for Wireshark $versions.
+    [ -d "plugins/$version" ] || stop "This is Wireshark $version, but there is only a plugin for Wireshark $versions.
 Install one of these versions, or look for a newer release of the plugin."
     plugin=$(plugin_for "$version")
     check_not_packaged "$plugin"
@@ -136,11 +138,13 @@ uninstall_plugins() {
 # --- Profile ---------------------------------------------------------------------------------------------------------
 
 install_profile() {
-    if [ -e "$profile" ]; then
+    if [ -e "$profile" ] || [ -L "$profile" ]; then
         echo "The profile KRaft already exists and is not changed."
         return
     fi
+    trap 'rm -rf "$profile"' EXIT # the next run must not take a part of the profile for the user's own
     for file in profiles/KRaft/*; do copy "$file" "$profile/${file##*/}"; done
+    trap - EXIT
     echo "Installed the profile KRaft. To use it: Edit > Configuration Profiles."
 }
 
@@ -159,7 +163,8 @@ is_profile_unchanged() {
 uninstall_profile() {
     [ -e "$1" ] || return 0
     if is_profile_unchanged "$1"; then
-        remove "$1"
+        rm -r "$1"
+        echo "Removed $1"
     else
         echo "Kept the profile KRaft, because it differs from the one in this archive: $1"
     fi
@@ -167,7 +172,13 @@ uninstall_profile() {
 
 # --- Main ------------------------------------------------------------------------------------------------------------
 
+# Uninstalling needs the archive, too: it has the names of the files, and the original profile.
+check_archive() {
+    [ -d profiles/KRaft ] || stop "The rest of the archive is not in $PWD. Unpack the whole archive, and run the install.sh in its folder."
+}
+
 install_all() {
+    check_archive
     # The new command would hide that of a package.
     [ "$whose" != Global ] || check_not_packaged /usr/bin/kraftshark
     # The command comes first, because it needs no Wireshark.
@@ -183,6 +194,7 @@ install_all() {
 
 # If Wireshark was removed first, this looks in its usual folders.
 uninstall_all() {
+    check_archive
     uninstall_command
     if command -v tshark >/dev/null; then
         ask_tshark

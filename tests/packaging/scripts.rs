@@ -187,6 +187,19 @@ fn a_command_that_does_not_run_does_not_replace_the_old_one() {
 }
 
 #[test]
+fn a_folder_with_the_name_of_the_command_is_left_alone() {
+    let prefix = empty_folder("command-is-folder");
+    fs::create_dir_all(prefix.join("bin/kraftshark")).expect("a folder can be made");
+
+    let output = install_error(&format!("put_command /bin/true '{}'", prefix.display()));
+    assert!(output.contains("is a folder"), "{output}");
+
+    let list = format!("prefix() {{ echo '{}'; }}; command_files", prefix.display());
+    let run = in_script("install.sh", &list);
+    assert!(run.status.success() && run.stdout.is_empty(), "{run:?}");
+}
+
+#[test]
 fn the_installed_bash_completion_offers_commands_options_and_tables() {
     let prefix = empty_folder("completion");
     let cases = [
