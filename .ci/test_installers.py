@@ -280,6 +280,11 @@ class Unix(Installer):
         self.install()
         self.assertCountEqual(os.listdir(self.profile), os.listdir(self.unpacked / "profiles/KRaft"))
 
+    def test_leaves_no_partial_profile_if_it_is_interrupted(self):
+        self.put_program("mv", f'case $* in */io_graphs) kill $PPID ;; esac; exec {shutil.which("mv")} "$@"')
+        self.install(fails=True)
+        self.assertFalse(self.profile.exists())
+
     def test_leaves_no_partial_file_if_the_disk_is_full(self):
         self.put_program("cat", "echo 'cat: No space left on device' >&2; exit 1")
         self.assertIn("Check the free space", self.install(fails=True))

@@ -5,6 +5,7 @@ unset CDPATH # it makes cd print the folder
 cd "$(dirname "$0")"
 users_path=$PATH
 PATH=$PATH:/Applications/Wireshark.app/Contents/MacOS
+trap 'exit 1' HUP INT TERM # otherwise, dash skips the trap on EXIT after a signal
 
 usage() {
     cat <<'END'
