@@ -183,8 +183,8 @@ profile_folders() {
     printf '%s\n' "${folders[@]}"
 }
 
-# Whether each file of a profile is the same as ours. Whatever cannot be compared, such as a folder, counts as a change.
-# Wireshark itself changes the file `recent`. A minimal system has neither diff nor cmp.
+# Whether each file of a profile has the same text as ours. Wireshark itself changes `recent`, so that name is skipped.
+# Anything else that cannot be compared, such as a folder, counts as a change. A minimal system has neither diff nor cmp.
 is_profile_unchanged() (
     shopt -s dotglob
     for file in "$1"/*; do

@@ -149,11 +149,12 @@ install_profile() {
     echo "Installed the profile KRaft. To use it: Edit > Configuration Profiles."
 }
 
-# Whether each file of a profile is the same as ours. Whatever cannot be compared, such as a folder, counts as a change.
-# Wireshark itself changes the file `recent`. A minimal container has neither diff nor cmp.
+# Whether each file of a profile has the same text as ours. Wireshark itself changes `recent`, so that name is skipped.
+# Anything else that cannot be compared, such as a folder, counts as a change. A minimal container has neither diff nor cmp.
 is_profile_unchanged() {
     for file in "$1"/* "$1"/.*; do
         name=${file##*/}
+        # The name `.*` is skipped, too: a shell leaves that pattern as it is if nothing matches.
         case $name in . | .. | '.*' | recent) continue ;; esac
         ours=$(cat "profiles/KRaft/$name" 2>/dev/null) || return
         theirs=$(cat "$file") || return
@@ -167,7 +168,7 @@ uninstall_profile() {
         rm -r "$1"
         echo "Removed $1"
     else
-        echo "Kept the profile KRaft, because it differs from the one in this archive: $1"
+        echo "Kept the profile KRaft, because it differs from the one in this archive, or cannot be compared with it: $1"
     fi
 }
 
