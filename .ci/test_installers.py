@@ -293,9 +293,11 @@ class Unix(Installer):
     def test_keeps_a_changed_profile_if_a_tool_is_missing(self):
         self.install()
         (self.profile / "preferences").write_text("mine")
+        kept = f"Kept the profile KRaft, because it differs from the one in this archive, or cannot be compared with it: {self.profile}"
+        # With any tool that a comparison might use, two empty outputs must not count as equal.
         for tool in "grep", "cksum", "cmp", "cat":
             self.put_program(tool, "exit 127")
-            self.assertIn("Kept the profile", self.install(self.uninstall))
+            self.assertIn(kept, self.install(self.uninstall))
             self.assertEqual((self.profile / "preferences").read_text(), "mine")
             self.program.with_name(tool).unlink()
 

@@ -339,11 +339,13 @@ fn uninstalling_keeps_a_changed_profile_if_a_tool_is_missing() {
     let folder = empty_folder("profile-without-tools");
     fs::write(folder.join("preferences"), "mine").expect("a file can be written");
     let remove = format!("profile_folders() {{ echo '{}'; }}; remove_profiles", folder.display());
+    let kept = format!("kept {}, because it is not as installed", folder.display());
 
+    // With any tool that a comparison might use, two empty outputs must not count as equal.
     for tool in ["grep", "cksum", "cmp", "cat"] {
         let run = in_script("install.sh", &format!("{tool}() {{ return 127; }}; {remove}"));
 
-        assert!(String::from_utf8_lossy(&run.stdout).contains("kept "), "{run:?}");
+        assert!(String::from_utf8_lossy(&run.stdout).contains(&kept), "{run:?}");
         assert!(folder.join("preferences").exists(), "{tool}");
     }
 }
