@@ -333,6 +333,7 @@ unsafe fn decode(packet: &mut sys::kraft_pdu, plugin: &mut Plugin) {
     if let Some(DecodeStop {
         at,
         reason: StopReason::NotCaptured { needs },
+        ..
     }) = plugin.tape.stop()
     {
         packet.missing_at = at;

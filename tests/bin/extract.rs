@@ -3,9 +3,11 @@
 use std::fs;
 use std::time::Duration;
 
+use expect_test::expect;
 use kafka_protocol::messages::{RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslAuthenticateResponse};
 use kraft::ExtractTarget;
 use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::corpus::list_folder;
 use kraft_testing::extracts::{extract, of_client};
 use kraft_testing::files::empty_folder;
 use kraft_testing::frames::{frames, pcap};
@@ -13,6 +15,8 @@ use kraft_testing::produce;
 use kraft_testing::scenes::producers::{TOPIC_AUTHORIZATION_FAILED, three_producers};
 
 use crate::harness::command::{run, run_with_input};
+#[cfg(unix)]
+use crate::harness::command::{send_signal, start, wait_for};
 
 const SHOP: &str = "captures/records/shop.pcap";
 
@@ -30,7 +34,7 @@ fn the_command_overwrites_nothing_and_leaves_no_file_after_an_error() {
     let folder = empty_folder("extract-command");
     let out = folder.join("out.pcapng");
     let out = out.to_str().expect("the path is UTF-8");
-    let files = || fs::read_dir(&folder).expect("the folder can be listed").count();
+    let files = || list_folder(&folder).len();
     for (arguments, message) in [
         (["--problem", "9", SHOP], "the report has only problem 1"),
         (["--warning", "9", SHOP], "the report has only warning 1"),
@@ -45,7 +49,7 @@ fn the_command_overwrites_nothing_and_leaves_no_file_after_an_error() {
 
     let outcome = run(&["extract", "--problem", "1", SHOP, "-w", out]);
     assert!(
-        outcome.status == 0 && outcome.stderr.contains("is not masked"),
+        outcome.status == 0 && outcome.stderr.contains("Records and credentials are overwritten"),
         "{outcome:?}"
     );
     let written = fs::read(out).expect("the file was written");
@@ -86,26 +90,109 @@ fn users_on_one_host() -> Vec<u8> {
     writer.finish()
 }
 
+/// Runs `extract` on [`users_on_one_host`]. Returns what it says after its first line, and the number of passwords in the file.
+fn extract_users(test: &str, options: &[&str]) -> (String, usize) {
+    let folder = empty_folder(test);
+    let [input, out] = ["in.pcap", "out.pcapng"].map(|name| folder.join(name).display().to_string());
+    fs::write(&input, users_on_one_host()).expect("the folder is writable");
+    let stderr = run(&[&["extract", &input, "-w", &out], options].concat()).stderr;
+    let (_, rest) = stderr.split_once('\n').expect("the command says what it has written");
+    let written = fs::read(&out).expect("the file was written");
+    let passwords = String::from_utf8_lossy(&written).matches("password-of-").count();
+    (rest.to_owned(), passwords)
+}
+
 #[test]
-fn an_extract_has_only_its_own_passwords_and_lists_their_users() {
-    for (option, value, user) in [("--problem", "1", "ann"), ("--client", "shop", "cyd")] {
-        let folder = empty_folder("extract-users");
-        let [input, out] = ["in.pcap", "out.pcapng"].map(|name| folder.join(name).display().to_string());
-        fs::write(&input, users_on_one_host()).expect("the folder is writable");
+fn the_command_says_what_is_left_and_lists_the_users() {
+    let (stderr, passwords) = extract_users("extract-users", &[]);
+    expect![[r#"
+        kraftshark: Records and credentials are overwritten. The file still has addresses, the names of hosts, topics, groups, clients and users, the servers' error messages, certificates, and lengths.
+        kraftshark: SASL users in the file: "ann", "bob", "cyd", "dan".
+    "#]].assert_eq(&stderr);
+    assert_eq!(passwords, 0);
 
-        let stderr = run(&["extract", option, value, &input, "-w", &out]).stderr;
+    let (stderr, passwords) = extract_users("extract-users", &["--problem", "1"]);
+    expect![[r#"
+        kraftshark: Records and credentials are overwritten. The file still has addresses, the names of hosts, topics, groups, clients and users, the servers' error messages, certificates, and lengths.
+        kraftshark: SASL users in the file: "ann", "bob".
+    "#]].assert_eq(&stderr);
+    assert_eq!(passwords, 0);
+}
 
-        assert!(
-            stderr.contains(&format!("the SASL exchanges of user \"{user}\".\n")),
-            "{stderr}"
-        );
-        assert!(
-            stderr.contains("Left out 1 of") && !stderr.contains("does not show"),
-            "{stderr}"
-        );
-        let written = fs::read(&out).expect("the file was written");
-        assert_eq!(String::from_utf8_lossy(&written).matches("password-of-").count(), 1);
+#[test]
+fn the_command_warns_of_the_payloads_that_it_keeps() {
+    let (stderr, passwords) = extract_users("extract-payloads", &["--keep-payloads"]);
+    expect![[r#"
+        kraftshark: Warning: the file has the records and passwords of everybody on its connections.
+        kraftshark: SASL users in the file: "ann", "bob", "cyd", "dan".
+    "#]]
+    .assert_eq(&stderr);
+    assert_eq!(passwords, 4);
+}
+
+#[test]
+fn the_command_says_that_malformed_messages_have_changed() {
+    let out = empty_folder("extract-malformed")
+        .join("out.pcapng")
+        .display()
+        .to_string();
+    let outcome = run(&[
+        "extract",
+        "captures/protocol/compact-string-no-plus-one.pcap",
+        "-w",
+        &out,
+    ]);
+    assert!(
+        outcome.stderr.contains("a malformed message only keeps its header"),
+        "{outcome:?}"
+    );
+}
+
+#[cfg(unix)]
+#[test]
+fn a_full_disk_is_named_and_leaves_no_file() {
+    let folder = empty_folder("extract-full-disk");
+    for (option, message) in [
+        (
+            "--verify",
+            "It gets about as large as the Kafka traffic. To use another folder, set TMPDIR",
+        ),
+        ("--keep-payloads", "The extract cannot be written: File too large"),
+    ] {
+        // Beyond this limit, a write fails as it does on a full disk.
+        let script = format!(r#"ulimit -f 20; exec "$0" extract {option} {SHOP} -w "$TMPDIR/out""#);
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-c", &script, env!("CARGO_BIN_EXE_kraftshark")]);
+        let output = shell.env("TMPDIR", &folder).output().expect("there is a shell");
+
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(2) && stderr.contains(message), "{stderr}");
+        assert_eq!(list_folder(&folder).len(), 0);
     }
+}
+
+#[cfg(unix)]
+#[test]
+fn an_interrupted_command_leaves_no_file() {
+    // The command has created its temporary file when it opens the key log, which makes it wait.
+    let keys = empty_folder("extract-interrupted-keys").join("keys");
+    let made = std::process::Command::new("mkfifo").arg(&keys).status();
+    assert!(made.expect("mkfifo is installed").success());
+    let folder = empty_folder("extract-interrupted");
+    let [out, key_log] = [&folder.join("out.pcapng"), &keys].map(|path| path.display().to_string());
+
+    let child = start(&["extract", "--keys", &key_log, SHOP, "-w", &out]);
+    let pipe = fs::File::create(&keys).expect("the command opens the other end");
+    assert_eq!(list_folder(&folder).len(), 1);
+    assert!(send_signal(child.id(), "INT"));
+    drop(pipe);
+
+    let outcome = wait_for(child);
+    assert!(
+        outcome.status == 2 && outcome.stderr.contains("interrupted"),
+        "{outcome:?}"
+    );
+    assert_eq!(list_folder(&folder).len(), 0);
 }
 
 #[test]

@@ -3,7 +3,6 @@
 use expect_test::expect;
 use kraft_testing::files::{empty_folder, write_file};
 use kraft_testing::recordings::read_capture;
-use kraft_testing::reports::verbose;
 use kraft_testing::secrets_capture::{ON_OTHER_PORT, SecretsCapture, VARIETY, VARIETY_RECORDS, parts_of, report_of};
 
 use crate::harness::command::{run, run_with_input};
@@ -46,10 +45,18 @@ fn another_cipher_suite_is_named_with_the_command_that_reads_it() {
 }
 
 #[test]
-fn an_extract_has_only_the_secrets_of_its_connections() {
+fn an_extract_with_payloads_has_only_the_secrets_of_its_connections() {
     let out = empty_folder("tls-extract").join("out.pcapng");
     let path = out.to_str().expect("the path is UTF-8");
-    let outcome = run(&["extract", "--client", "hello-retry", VARIETY, "-w", path]);
+    let outcome = run(&[
+        "extract",
+        "--keep-payloads",
+        "--client",
+        "hello-retry",
+        VARIETY,
+        "-w",
+        path,
+    ]);
     assert!(
         outcome.stderr.contains("The file has the TLS secrets of"),
         "{outcome:?}"
@@ -70,23 +77,4 @@ fn an_extract_has_only_the_secrets_of_its_connections() {
     };
     let extracted = report_of(&parts_of(path));
     assert_eq!(report_of(&with_those_keys).capture.messages, extracted.capture.messages);
-}
-
-#[test]
-fn an_extract_leaves_out_the_login_that_only_names_its_topics() {
-    let out = empty_folder("tls-extract-login").join("out.pcapng");
-    let path = out.to_str().expect("the path is UTF-8");
-    let source = "captures/tls/admin-beside-shop.pcapng";
-    let outcome = run(&["extract", "--client", "shop", source, "-w", path]);
-    assert!(
-        outcome.stderr.contains("lacks the names of 1 of its topics"),
-        "{outcome:?}"
-    );
-
-    let with_those_keys = SecretsCapture {
-        key_log: parts_of(path).key_log,
-        ..parts_of(source)
-    };
-    assert!(verbose(&report_of(&parts_of(source))).contains("admin"));
-    assert!(!verbose(&report_of(&with_those_keys)).contains("admin"));
 }

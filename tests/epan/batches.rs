@@ -2,6 +2,7 @@
 
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{every_capture, in_parallel, sample, sample_if_quick};
+use kraft_testing::extracts::{BothExtracts, producer_with_all_codecs};
 use kraft_testing::produce;
 
 use crate::harness::tshark::tshark;
@@ -112,4 +113,24 @@ fn a_load_without_batches_has_the_highest_severity() {
         let (_, log) = tshark().output_under(&["env"], &arguments);
         assert!(log.contains(expected), "{capture}: {log}");
     }
+}
+
+#[test]
+fn the_built_in_dissector_reads_redacted_batches_in_each_codec() {
+    let extracts = BothExtracts::of(&producer_with_all_codecs());
+    let [redacted, copied] = [("redacted", extracts.redacted), ("copied", extracts.copied)].map(|(name, bytes)| {
+        let file = tshark().write(&format!("codecs-{name}.pcapng"), &bytes);
+        let options = [
+            "-Ykafka.api_version == 7",
+            "--disable-protocol",
+            "kraft",
+            "-Tfields",
+            "-ekafka.message_key",
+            "-e_ws.malformed",
+        ];
+        tshark().run(&[&["-r", &file], &options[..]].concat())
+    });
+    // The key `key`, and its replacement. That dissector misreads old messages, so only batches count.
+    assert!(copied.matches("6b6579").count() > 600);
+    assert!(redacted == copied.replace("6b6579", "2a2a2a"));
 }

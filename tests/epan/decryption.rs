@@ -4,10 +4,15 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use kraft::{ExtractTarget, Narrowing, Reader};
-use kraft_testing::capture_writer::with_ports_mapped;
-use kraft_testing::corpus::{files, in_parallel, list_folder, name};
-use kraft_testing::frames::pcap;
+use kraft_protocol::schema::FieldSpec;
+use kraft_protocol::util::Direction;
+use kraft_testing::capture_writer::{CaptureWriter, End, with_ports_mapped};
+use kraft_testing::corpus::{files, in_parallel, list_folder, name, sample_if_quick};
+use kraft_testing::encoder::encode_pdu;
+use kraft_testing::extracts::{BothExtracts, extract_with};
+use kraft_testing::frames::{frames_in, pcap};
 use kraft_testing::recordings::{grid_frames, read_capture};
+use kraft_testing::secrets_capture::SecretsCapture;
 use kraft_testing::tls_twin::{TlsTwin, TwinOptions};
 use serde_json::Value;
 
@@ -68,6 +73,61 @@ fn wireshark_decrypts_an_extract() {
     let (of_plugin, of_command) = messages_of_both(&tshark().write("tls-extract.pcapng", &extract));
     assert!(of_plugin.len() > 100);
     assert_eq!(of_plugin.len(), of_command.len());
+}
+
+#[test]
+fn wireshark_reads_the_same_frames_of_a_redacted_capture_even_with_the_original_key_log() {
+    let mut captures = captures_with_secrets();
+    // The command does not decrypt these, or only their start.
+    captures.retain(|capture| !["cbc.pcapng", "https.pcapng"].contains(&name(capture)));
+    in_parallel(&sample_if_quick(captures), |capture| {
+        let original = read_capture(capture);
+        let key_log = SecretsCapture::parse(&original).key_log;
+        let key_log = tshark().write(&format!("{}.keys", name(capture)), key_log.as_bytes());
+        let preference = format!("tls.keylog_file:{key_log}");
+        let list = |file: String| {
+            let fields = [
+                "kraft.correlation_id",
+                "tls.handshake.type",
+                "tls.alert_message.desc",
+                "_ws.malformed",
+            ];
+            let fields = fields.map(|field| ["-e", field]).concat();
+            tshark().run(&[&["-r", &file, "-o", &preference, "-Tfields"], &fields[..]].concat())
+        };
+        let redacted = BothExtracts::of(&original).redacted;
+        let redacted = tshark().write(&format!("redacted-{}", name(capture)), &redacted);
+        assert!(
+            list(redacted) == list(tshark().readable_copy(capture)),
+            "{}",
+            name(capture)
+        );
+    });
+}
+
+#[test]
+fn a_password_inside_tls_is_overwritten_and_its_user_stays() {
+    let choose = |field: &FieldSpec| (field.name == "AuthBytes").then(|| b"\0alice\0private".to_vec());
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    writer.send(
+        &mut connection,
+        End::Client,
+        &encode_pdu(Direction::Request, (36, 1), 1, &choose, b""),
+    );
+    let twin = TlsTwin::of(&frames_in(&writer.finish()), TwinOptions::default());
+    let keys = tshark().write("tls-password.keys", twin.key_log.as_bytes());
+    let file = tshark().write("tls-password.pcap", &pcap(&twin.frames));
+
+    for (reader, expected) in [
+        (Reader::new(), ".alice.***"),
+        (Reader::new().keep_payloads(), ".alice.private"),
+    ] {
+        let (_, bytes, _) = extract_with(reader.keys(&keys), &file, &ExtractTarget::All);
+        let extract = tshark().write("tls-password.pcapng", &bytes);
+        let plaintext = tshark().run(&["-q", "-r", &extract, "-z", "follow,tls,ascii,0"]);
+        assert!(plaintext.contains(expected), "{plaintext}");
+    }
 }
 
 #[test]

@@ -4,6 +4,8 @@ use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, Partition
 use kafka_protocol::messages::{FetchResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
+use super::wire::with_size_prefix;
+
 /// The topic of the KRaft metadata log.
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
 
@@ -72,6 +74,27 @@ pub fn keyed_record(key: &[u8], value: &[u8]) -> Vec<u8> {
     ]
     .concat();
     [&varint(body.len() as i32)[..], &body].concat()
+}
+
+/// A record with a key, and with one header whose key and value are both `header`.
+pub fn record_with_header(offset_delta: i32, key: &[u8], value: &[u8], header: &[u8]) -> Vec<u8> {
+    let sized = |bytes: &[u8]| [&varint(bytes.len() as i32), bytes].concat();
+    let start = [vec![0, 0], varint(offset_delta)].concat();
+    sized(&[start, sized(key), sized(value), varint(1), sized(header), sized(header)].concat())
+}
+
+/// A message of magic 1 with the offset 0. With a `codec`, its value has to be compressed messages.
+pub fn legacy_message(codec: u8, key: &[u8], value: &[u8]) -> Vec<u8> {
+    let timestamp = 1_600_000_000_000_i64.to_be_bytes();
+    let checked = [
+        &[1, codec][..],
+        &timestamp,
+        &with_size_prefix(key),
+        &with_size_prefix(value),
+    ]
+    .concat();
+    let message = [&crc32fast::hash(&checked).to_be_bytes()[..], &checked].concat();
+    [vec![0; 8], with_size_prefix(message)].concat()
 }
 
 /// A signed (zigzag) varint.

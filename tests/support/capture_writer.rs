@@ -272,12 +272,16 @@ pub fn with_broker_on_port(capture: &[u8], old: u16, new: u16) -> Vec<u8> {
 
 /// The ports that clients try to connect to, in the order of the packets.
 pub fn syn_destination_ports(capture: &[u8]) -> impl Iterator<Item = u16> {
-    let segments = packets(capture)
-        .into_iter()
-        .filter_map(|(link, packet)| tcp(link, packet));
-    segments
+    tcp_segments(capture)
         .filter(|tcp| tcp.syn() && !tcp.ack())
         .map(|tcp| tcp.destination_port())
+}
+
+/// The TCP segment in each packet that has one.
+pub fn tcp_segments(capture: &[u8]) -> impl Iterator<Item = TcpSlice<'_>> {
+    packets(capture)
+        .into_iter()
+        .filter_map(|(link, packet)| tcp(link, packet))
 }
 
 /// The packets of a capture, as slices of `capture`.
@@ -321,6 +325,7 @@ fn pcapng_packets(capture: &[u8]) -> Vec<(DataLink, &[u8])> {
 fn tcp(link: DataLink, packet: &[u8]) -> Option<TcpSlice<'_>> {
     let layers = match link {
         DataLink::ETHERNET => LaxSlicedPacket::from_ethernet(packet).ok()?,
+        DataLink::RAW => LaxSlicedPacket::from_ip(packet).ok()?,
         DataLink::NULL => LaxSlicedPacket::from_ip(packet.get(4..)?).ok()?,
         DataLink::LINUX_SLL2 => {
             let protocol = u16::from_be_bytes(*packet.first_chunk()?);

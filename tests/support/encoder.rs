@@ -1,6 +1,9 @@
 //! Encodes any message of the schema, in any version, with values that a test chooses.
 
-use kraft_protocol::schema::{FieldSpec, FieldType, MessageSpec};
+use kraft_protocol::schema::{APIS, FieldSpec, FieldType, MessageSpec, header};
+use kraft_protocol::util::Direction;
+
+use super::wire::with_size_prefix;
 
 /// Chooses the encoded value of a field; for strings and bytes without the length prefix. `None` selects zeros, an
 /// empty string or empty bytes.
@@ -19,6 +22,26 @@ pub fn encode_message(message: &'static MessageSpec, version: i16, choose: &Valu
     };
     encoder.fields(message.root.children());
     encoder.out
+}
+
+/// Encodes a request or response with its size prefix and its header, like [`encode_message`]. The client id is `app`.
+pub fn encode_pdu(
+    direction: Direction,
+    (key, version): (i16, i16),
+    id: i32,
+    choose: &ValueChooser,
+    unknown: &[u8],
+) -> Vec<u8> {
+    let (header, header_version) = header::spec_and_version(direction, key, version);
+    let choose_header = |field: &'static FieldSpec| match field.name {
+        "RequestApiKey" => Some(key.to_be_bytes().to_vec()),
+        "RequestApiVersion" => Some(version.to_be_bytes().to_vec()),
+        "CorrelationId" => Some(id.to_be_bytes().to_vec()),
+        _ => Some(b"app".to_vec()),
+    };
+    let header = encode_message(header, header_version, &choose_header, unknown);
+    let body = encode_message(APIS[key as usize].message(direction), version, choose, unknown);
+    with_size_prefix([header, body].concat())
 }
 
 /// An unsigned varint.

@@ -97,9 +97,12 @@ pub mod alert {
 
 /// The content types of records.
 pub mod content_type {
-    pub(crate) const CHANGE_CIPHER_SPEC: u8 = 20;
-    pub(crate) const ALERT: u8 = 21;
-    pub(crate) const HANDSHAKE: u8 = 22;
+    /// The switch to encrypted records.
+    pub const CHANGE_CIPHER_SPEC: u8 = 20;
+    /// A warning, or the reason why a side gives up.
+    pub const ALERT: u8 = 21;
+    /// Handshake messages. One message may continue in the next record.
+    pub const HANDSHAKE: u8 = 22;
     /// Encrypted data. In TLS 1.3, all encrypted records have this type (RFC 8446, section 5.2).
     pub const APPLICATION_DATA: u8 = 23;
 
@@ -109,10 +112,16 @@ pub mod content_type {
 }
 
 /// The types of handshake messages.
-mod handshake_type {
-    pub(crate) const CLIENT_HELLO: u8 = 1;
-    pub(crate) const SERVER_HELLO: u8 = 2;
+pub mod handshake_type {
+    /// The client's first message.
+    pub const CLIENT_HELLO: u8 = 1;
+    /// The server's first message.
+    pub const SERVER_HELLO: u8 = 2;
+    /// A ticket with which the client can resume the session.
+    pub const NEW_SESSION_TICKET: u8 = 4;
     pub(crate) const CERTIFICATE: u8 = 11;
+    /// In TLS 1.2: the client's public key, or the premaster secret encrypted with RSA.
+    pub const CLIENT_KEY_EXCHANGE: u8 = 16;
 }
 
 /// The length in bytes of the content type, the version and the length that start each record.
@@ -849,7 +858,7 @@ fn selected_version(server_hello: &[u8]) -> Option<usize> {
 }
 
 /// Reads the fields of a handshake message. Each method returns `None` if the bytes end too early.
-struct HandshakeReader<'a>(&'a [u8]);
+pub struct HandshakeReader<'a>(pub &'a [u8]);
 
 impl<'a> HandshakeReader<'a> {
     /// A reader positioned after the fields that start both hellos: version, random bytes and session id.
@@ -860,20 +869,21 @@ impl<'a> HandshakeReader<'a> {
         Some(reader)
     }
 
-    fn take(&mut self, length: usize) -> Option<&'a [u8]> {
+    /// Reads `length` bytes.
+    pub fn take(&mut self, length: usize) -> Option<&'a [u8]> {
         let (taken, rest) = self.0.split_at_checked(length)?;
         self.0 = rest;
         Some(taken)
     }
 
     /// Reads a big-endian integer of `size` bytes.
-    fn uint(&mut self, size: usize) -> Option<usize> {
+    pub fn uint(&mut self, size: usize) -> Option<usize> {
         let bytes = self.take(size)?;
         Some(bytes.iter().fold(0, |number, byte| number << 8 | usize::from(*byte)))
     }
 
     /// Reads a variable-length vector whose length prefix has `prefix_size` bytes.
-    fn vector(&mut self, prefix_size: usize) -> Option<&'a [u8]> {
+    pub fn vector(&mut self, prefix_size: usize) -> Option<&'a [u8]> {
         let length = self.uint(prefix_size)?;
         self.take(length)
     }

@@ -425,14 +425,6 @@ impl Scope {
         self.parts.iter().all(|(kind, set)| set.contains(labels, *kind))
     }
 
-    /// Whether a client is in the scope. Here, one without an id does not stand for its host.
-    pub fn has_client(&self, client: ClientKey) -> bool {
-        match client.id {
-            Some(_) => self.contains(Labels::client(client)),
-            None => self.parts.iter().all(|(_, set)| set.clients.contains(&client)),
-        }
-    }
-
     /// Whether a component counts for the scope. That a follower reads a partition says nothing about its clients.
     pub(crate) fn has_component(&self, component: Component, state: &State) -> bool {
         let is_follower = matches!(component, Component::Reader(ReaderId::Replica(_), _));

@@ -48,6 +48,9 @@ pub(crate) fn defer_interrupts() -> io::Result<()> {
     for signal in interrupts() {
         flag::register(signal, Arc::clone(&IS_INTERRUPTED))?;
     }
+    // A write beyond `ulimit -f` then fails as on a full disk.
+    #[cfg(unix)]
+    flag::register(consts::SIGXFSZ, Arc::default())?;
     Ok(())
 }
 

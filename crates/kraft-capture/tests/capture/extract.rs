@@ -5,15 +5,12 @@ use std::fs;
 use std::io::ErrorKind;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use kraft_capture::{ExtractTarget, Reader};
 use kraft_report::Report;
-use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{captures, in_parallel, name, regression_captures, sample};
-use kraft_testing::extracts::{extract, of_client};
+use kraft_testing::extracts::{extract, extract_with, of_client};
 use kraft_testing::files::{empty_folder, in_repository};
-use kraft_testing::produce;
 use kraft_testing::scenes::producers::three_producers;
 
 const SHOP: &str = "captures/records/shop.pcap";
@@ -38,7 +35,12 @@ fn the_extract_of_each_problem_has_that_problem_and_nothing_new() {
     let counts = in_parallel(&sample(all, 0), |capture| {
         let problems = kraft_capture::report(capture).expect("it is a capture").problems;
         for number in problems.iter().filter_map(|problem| problem.number) {
-            let (extract, _, written) = extract(capture, &ExtractTarget::Problem(number));
+            let target = ExtractTarget::Problem(number);
+            let (mut extract, _, mut written) = extract(capture, &target);
+            // The command says that malformed messages have changed. Their connections still have to be the right ones.
+            if extract.distorted_messages > 0 {
+                (extract, _, written) = extract_with(Reader::new().keep_payloads(), capture, &target);
+            }
             assert_eq!(
                 extract.differences(&written),
                 [""; 0],
@@ -69,7 +71,7 @@ fn the_extract_of_a_client_has_all_its_records_with_their_times_and_topics() {
     let records_of = |reader: Reader| {
         let records = reader.records().expect("it is a capture");
         let own = records.filter(|record| record.client_id.as_deref() == Some("billing-java"));
-        Vec::from_iter(own.map(|record| (record.topic, record.offset, record.payload)))
+        Vec::from_iter(own.map(|record| (record.topic, record.offset, record.timestamp)))
     };
     let (extract, bytes, written) = extract(SHOP, &of_client("billing-java"));
     assert_eq!(clients(&written), BTreeSet::from(["billing-java".to_owned()]));
@@ -131,39 +133,4 @@ fn the_extract_of_a_warning_has_that_warning() {
     assert_eq!(extract.differences(&written), [""; 0]);
     written.warnings.clear();
     assert!(extract.differences(&written)[0].starts_with("The extract does not show this warning"));
-}
-
-#[test]
-fn a_connection_with_the_records_of_another_client_does_not_serve_to_name_topics() {
-    let follower = "broker-1-fetcher-0";
-    let (_, bytes, _) = extract(SHOP, &of_client(follower));
-    let records = Reader::new()
-        .stream("The extract", &bytes[..])
-        .allow_incomplete()
-        .records();
-    for record in records.expect("it is a capture") {
-        assert_eq!(record.client_id.as_deref(), Some(follower));
-    }
-}
-
-#[test]
-fn a_refused_connection_only_stands_for_a_client_that_is_alone_on_its_host() {
-    let extracted_clients = |ids: &[&'static str]| {
-        let mut writer = CaptureWriter::new();
-        for (port, id) in (40_000..).zip(ids) {
-            let mut connection = writer.open(port, 9092);
-            writer.send(&mut connection, End::Client, &produce::request(9, 0, id, 10));
-            writer.send(&mut connection, End::Server, &produce::result(9, 0, 0, 0));
-            writer.close(&connection, End::Client);
-        }
-        for port in 41_000..41_030 {
-            writer.pause(Duration::from_secs(1));
-            writer.refuse(port, 9092);
-        }
-        let path = write_capture("extract-refused", &writer.finish());
-        let (_, _, written) = extract(&path, &ExtractTarget::Problem(1));
-        Vec::from_iter(clients(&written))
-    };
-    assert_eq!(extracted_clients(&["web"]), ["web"]);
-    assert_eq!(extracted_clients(&["web", "shop"]), [""; 0]);
 }

@@ -7,5 +7,6 @@ mod extract;
 mod files;
 mod hostile_memory;
 mod memory;
+mod redact;
 mod tcp;
 mod tls;

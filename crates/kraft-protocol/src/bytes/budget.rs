@@ -14,7 +14,7 @@ const VALUES_PER_BYTE: usize = 24;
 const BYTES_PER_PART: usize = 16;
 
 /// The work that may still be done for a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WorkBudget {
     /// The number of bytes that may be decompressed.
     pub bytes: usize,

@@ -15,8 +15,8 @@ pub use node::{FieldNode, TapeNode, TapeNodes};
 pub use reader::ByteReader;
 pub use tape::{
     BASE_EVENT_LIMIT, BASE_MESSAGE_LENGTH, ByteRange, BytesField, DecodeStop, FieldId, FieldIndex, FieldValue,
-    FoundValue, LocatedFault, MAX_EVENT_LIMIT, StructView, Tape, TapeEvent, contains_hidden, is_sound, node_events,
-    payload,
+    FoundValue, IncompleteValue, LocatedFault, MAX_EVENT_LIMIT, StructView, Tape, TapeEvent, contains_hidden, is_sound,
+    node_events, payload,
 };
 
 pub(crate) use reader::{HasReader, zigzag_decode};

@@ -134,6 +134,17 @@ pub struct DecodeStop {
     pub at: u32,
     /// Why the value could not be read.
     pub reason: StopReason,
+    /// The value, if it is a string or bytes of which only the length could be read.
+    pub value: Option<IncompleteValue>,
+}
+
+/// A string or bytes whose content ends too early.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IncompleteValue {
+    /// The position of its definition in the schema.
+    pub field: FieldId,
+    /// The size of its length prefix in bytes.
+    pub prefix: u8,
 }
 
 /// A fault with its place in a PDU.
@@ -576,7 +587,13 @@ impl Tape {
     /// Records where decoding stopped. Only the first call has an effect.
     #[cold]
     pub(crate) fn record_stop(&mut self, at: u32, why: StopReason) {
-        self.stop.get_or_insert(DecodeStop { at, reason: why });
+        self.record_stop_in(None, at, why);
+    }
+
+    /// Like [`record_stop`](Tape::record_stop), with the value whose content is missing.
+    #[cold]
+    pub(crate) fn record_stop_in(&mut self, value: Option<IncompleteValue>, at: u32, reason: StopReason) {
+        self.stop.get_or_insert(DecodeStop { at, reason, value });
     }
 }
 

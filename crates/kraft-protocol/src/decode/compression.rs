@@ -190,7 +190,7 @@ fn u32_le(input: &[u8], at: usize) -> Result<u32, DecompressOutcome> {
 }
 
 /// The magic number of the Java library's snappy framing. Two 4-byte versions follow it in the header.
-const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
+pub(crate) const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
 const XERIAL_HEADER_LEN: usize = 16;
 
 fn decompress_snappy(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
@@ -382,7 +382,7 @@ fn append_lz4_block(
 }
 
 /// The size of the header of a zstd frame, from its `Frame_Header_Descriptor` (RFC 8878, section 3.1.1.1).
-fn zstd_header_len(descriptor: u8) -> usize {
+pub(crate) fn zstd_header_len(descriptor: u8) -> usize {
     const MAGIC_AND_DESCRIPTOR_LEN: usize = 5;
 
     let is_single_segment = descriptor & (1 << 5) != 0;

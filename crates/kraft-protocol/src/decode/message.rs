@@ -11,7 +11,8 @@ use super::plan::{DecodeStep, Encoding, LengthEncoding, plan};
 use super::records::{BatchDecoder, BatchOrigin, RecordOffsets, RecordSample, recognize_topic};
 use super::{connect, secrets};
 use crate::bytes::{
-    BatchPart, ByteReader, Fault, FieldId, FieldValue, HasReader, StopReason, Tape, is_sound, zigzag_decode,
+    BatchPart, ByteReader, Fault, FieldId, FieldValue, HasReader, IncompleteValue, StopReason, Tape, is_sound,
+    zigzag_decode,
 };
 use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE;
 use crate::schema::{CoordinatorTopic, FieldContent, MessageSpec, header};
@@ -445,6 +446,8 @@ impl MessageDecoder<'_, '_, '_> {
     fn stop_at_truncated_value(&mut self, id: FieldId, at: u32, prefix: u8, len: u32) -> Result<(), Stopped> {
         self.reader.rewind(at);
         let reason = self.reader.shortage(u64::from(prefix) + u64::from(len));
+        self.tape
+            .record_stop_in(Some(IncompleteValue { field: id, prefix }), at, reason);
         self.stop(id, reason)
     }
 

@@ -1,7 +1,7 @@
 //! Decodes the bytes of a PDU according to the schema. The result is a [tape](crate::bytes::Tape) of events.
 
 pub mod avro;
-mod compression;
+pub(crate) mod compression;
 pub mod connect;
 mod context;
 mod coordinator;

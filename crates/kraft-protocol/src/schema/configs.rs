@@ -13,6 +13,26 @@ const BROKER_LOGGER: i64 = 8;
 static PLAIN_BROKER_CONFIGS: LazyLock<HashSet<&[u8]>> =
     LazyLock::new(|| include_str!("broker_configs.txt").lines().map(str::as_bytes).collect());
 
+/// The configs of topics, groups and client metrics whose values are neither numbers nor booleans (Kafka's `LogConfig`,
+/// `GroupConfig` and `ClientMetricsConfigs`).
+const OTHER_TEXT_CONFIGS: [&[u8]; 10] = [
+    b"cleanup.policy",
+    b"compression.type",
+    b"follower.replication.throttled.replicas",
+    b"leader.replication.throttled.replicas",
+    b"message.format.version",
+    b"message.timestamp.type",
+    b"share.auto.offset.reset",
+    b"share.isolation.level",
+    b"match",
+    b"metrics",
+];
+
+/// Whether Kafka defines a config with this name that is no secret. Some whose values are numbers or booleans are not known.
+pub(crate) fn is_known_and_plain(name: &[u8]) -> bool {
+    PLAIN_BROKER_CONFIGS.contains(without_listener_prefix(name)) || OTHER_TEXT_CONFIGS.contains(&name)
+}
+
 /// Whether the value of a config may be secret. `resource_type` is `None` if the message has none, as for a new topic.
 ///
 /// For a broker, this is Kafka's own rule (`KafkaConfig.loggableValue`): an unknown name is sensitive, because plugins

@@ -5,5 +5,6 @@ mod avro_oracle;
 mod decode;
 mod definitions;
 mod filter_names;
+mod redact;
 mod specification;
 mod summary;

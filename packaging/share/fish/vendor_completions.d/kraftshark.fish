@@ -64,7 +64,7 @@ complete -c kraftshark -n "not __fish_seen_subcommand_from report records messag
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "messages" -d 'Print each request and response as a line of JSON'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "baseline" -d 'Print the settings and behavior of clients and brokers, in a stable form for diff'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "extract" -d 'Write a small capture with the connections of one problem, warning, client, group or topic'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "extract" -d 'Write a capture in which records and credentials are overwritten'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "help" -d 'Print this message or the help of the given subcommand(s)'
@@ -136,6 +136,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l contro
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keep-payloads -d 'Copy the packets as they are: with everybody\'s records and passwords, and with the TLS secrets'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l verify -d 'Decompress and check the records of every batch'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l java-agent -d 'The agent that logs the TLS keys of a Java program' -r -F
@@ -183,7 +184,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fi
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "messages" -d 'Print each request and response as a line of JSON'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "baseline" -d 'Print the settings and behavior of clients and brokers, in a stable form for diff'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "extract" -d 'Write a small capture with the connections of one problem, warning, client, group or topic'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "extract" -d 'Write a capture in which records and credentials are overwritten'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'

@@ -219,15 +219,15 @@ impl RecordEncoding {
 }
 
 /// A message of magic 0 or 1 (Kafka's `LegacyRecord`).
-struct LegacyMessage<'a> {
+pub(crate) struct LegacyMessage<'a> {
     offset: i64,
-    attributes: i64,
-    time: Option<RecordTime>,
-    fields: RecordFields<'a>,
+    pub(crate) attributes: i64,
+    pub(crate) time: Option<RecordTime>,
+    pub(crate) fields: RecordFields<'a>,
 }
 
 /// Takes a message of magic 0 or 1 from the start of `bytes`. Returns `None` if it is malformed.
-fn take_legacy_message<'a>(bytes: &mut &'a [u8]) -> Option<LegacyMessage<'a>> {
+pub(crate) fn take_legacy_message<'a>(bytes: &mut &'a [u8]) -> Option<LegacyMessage<'a>> {
     let (message, rest) = bytes.split_at_checked(batch_size(bytes)?)?;
     let (&attributes, mut fields) = message.get(LEGACY_ATTRIBUTES_AT..)?.split_first()?;
     let attributes = i64::from(attributes);

@@ -186,7 +186,7 @@ impl<'a> BatchHeader<'a> {
 
 /// The timestamp and the offset of a record, relative to those of its batch.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RecordDeltas {
+pub(crate) struct RecordDeltas {
     /// In milliseconds.
     pub(super) timestamp: i64,
     pub(super) offset: i64,
@@ -231,7 +231,7 @@ impl<'a> RecordFields<'a> {
 }
 
 /// Takes a record of magic 2 from the start of `records`. Returns `None` if it is malformed before its headers.
-pub(super) fn take_record<'a>(records: &mut &'a [u8]) -> Option<(RecordDeltas, RecordFields<'a>)> {
+pub(crate) fn take_record<'a>(records: &mut &'a [u8]) -> Option<(RecordDeltas, RecordFields<'a>)> {
     let (_attributes, mut rest) = take_nullable_bytes(records)??.split_first()?;
     let deltas = RecordDeltas {
         timestamp: take_varlong(&mut rest)?,

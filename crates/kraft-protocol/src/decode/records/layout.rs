@@ -3,15 +3,15 @@
 /// The position of the length field, which is the same in all formats.
 pub(super) const LENGTH_AT: usize = 8;
 /// The size of the offset and the length field, which the length does not include (Kafka's `Records.LOG_OVERHEAD`).
-pub(super) const LOG_OVERHEAD: usize = 12;
+pub(crate) const LOG_OVERHEAD: usize = 12;
 /// The position of the magic byte, which is the same in all formats. In magic 0 and 1, the checksummed bytes start
 /// here.
-pub(super) const MAGIC_AT: usize = 16;
+pub(crate) const MAGIC_AT: usize = 16;
 
 // Positions in a batch of magic 2.
-pub(super) const CRC_AT: usize = 17;
+pub(crate) const CRC_AT: usize = 17;
 /// The checksummed bytes start with the attributes.
-pub(super) const ATTRIBUTES_AT: usize = 21;
+pub(crate) const ATTRIBUTES_AT: usize = 21;
 pub(super) const LAST_OFFSET_DELTA_AT: usize = 23;
 pub(super) const BASE_TIMESTAMP_AT: usize = 27;
 pub(super) const MAX_TIMESTAMP_AT: usize = 35;

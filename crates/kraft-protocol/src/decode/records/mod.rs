@@ -19,7 +19,7 @@ mod cursor;
 mod decoder;
 mod fields;
 mod header;
-mod layout;
+pub(crate) mod layout;
 mod metadata;
 mod offsets;
 mod record;
@@ -30,6 +30,7 @@ pub use self::check::RecordSample;
 pub use self::control::CONTROL_VALUES;
 pub(super) use self::coordinator::recognize_topic;
 pub use self::count::{ALL_OFFSETS, count_records, wanted_offsets};
+pub(crate) use self::cursor::take_legacy_message;
 pub use self::cursor::{BatchError, RawRecord, RecordCursor, RecordTime};
 pub(super) use self::decoder::BatchDecoder;
 pub use self::decoder::BatchOrigin;
@@ -38,6 +39,7 @@ pub use self::fields::{
     DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET_DELTA, RECORD, RECORD_BATCH, RECORD_HEADER_VALUE, RECORD_KEY,
     RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_ENTRY, SET_KEY, SET_VALUE,
 };
+pub(crate) use self::header::take_record;
 pub use self::header::{BatchHeader, CompressedBatch, batch_checksums, batch_headers, has_wrong_checksum};
 pub use self::layout::{batch_size, may_start_batch};
 pub(super) use self::offsets::RecordOffsets;

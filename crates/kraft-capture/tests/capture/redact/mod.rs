@@ -1,0 +1,7 @@
+//! Tests that an extract has no records and no credentials, and can still be read. Each search for a leak is also run on an
+//! extract with payloads, in which it has to succeed.
+
+mod damaged;
+mod messages;
+mod packets;
+mod tls;

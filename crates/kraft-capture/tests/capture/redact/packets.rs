@@ -1,0 +1,161 @@
+//! Tests what stays of packets: with disturbed TCP, in tunnels and fragments, and of other protocols.
+
+use etherparse::PacketBuilder;
+use kraft_capture::report_from;
+use kraft_testing::batches::{batch, record};
+use kraft_testing::capture_writer::{CaptureWriter, Connection, End, tcp_segments};
+use kraft_testing::encapsulation::{ENCAPSULATIONS, fragments, udp, vxlan};
+use kraft_testing::extracts::BothExtracts;
+use kraft_testing::frames::{Frame, frames_in, pcap, replace_frames};
+use kraft_testing::produce;
+use kraft_testing::recordings::with_snap_length;
+
+use super::messages::{assert_records_overwritten, records_in};
+
+const SECRET: &str = "private";
+
+fn request(id: i32) -> Vec<u8> {
+    let records = batch(0, 0, &[record(0, SECRET.repeat(100).as_bytes())]);
+    produce::request_with_batches(9, id, "web", records)
+}
+
+/// The frames of three exchanges. The first segment starts with `prefix`.
+fn conversation_after(prefix: &[u8]) -> Vec<Frame> {
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    for (id, prefix) in (0..).zip([prefix, &[], &[]]) {
+        writer.send(&mut connection, End::Client, &[prefix, &request(id)].concat());
+        writer.send(&mut connection, End::Server, &produce::result(9, id, 0, id.into()));
+    }
+    frames_in(&writer.finish())
+}
+
+/// Asserts that the three records of a conversation are still there, but not their values.
+#[track_caller]
+fn assert_redacted(frames: &[Frame]) -> BothExtracts {
+    let extracts = BothExtracts::of(&pcap(frames));
+    extracts.assert_overwritten(SECRET);
+    assert_records_overwritten(&extracts);
+    assert_eq!(records_in(&extracts.redacted).len(), 3);
+    extracts
+}
+
+/// Both extracts of a single Ethernet frame.
+fn extracts_of(frame: Vec<u8>) -> BothExtracts {
+    BothExtracts::of(&pcap(&[(Default::default(), frame)]))
+}
+
+#[test]
+fn tunnels_and_fragments_are_redacted_and_stay_readable() {
+    let frames = conversation_after(&[]);
+    for (_, encapsulation) in ENCAPSULATIONS {
+        assert_redacted(&replace_frames(&frames, |frame, _| vec![encapsulation(frame)]));
+    }
+    assert_redacted(&replace_frames(&frames, |frame, id| fragments(frame, 200, id)));
+    assert_redacted(&replace_frames(&frames, |frame, id| fragments(&vxlan(frame), 200, id)));
+}
+
+#[test]
+fn retransmitted_and_reordered_segments_get_the_same_clean_bytes() {
+    let stream = [request(0), request(1), request(2)].concat();
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    connection.lose(End::Client, 500);
+    writer.send(&mut connection, End::Client, &stream[500..1000]);
+    writer.retransmit(&mut connection, End::Client, 1000, &stream[..600]);
+    writer.send(&mut connection, End::Client, &stream[600..]);
+    writer.retransmit(&mut connection, End::Client, stream.len() as u32, &stream);
+
+    let extracts = assert_redacted(&frames_in(&writer.finish()));
+    let segments = Vec::from_iter(tcp_segments(&extracts.redacted).skip(3).map(|tcp| tcp.payload()));
+    let whole = segments[3];
+    assert_eq!(segments[..3], [&whole[500..1000], &whole[..600], &whole[600..]]);
+}
+
+#[test]
+fn bytes_that_were_not_decoded_are_overwritten() {
+    let mut writer = CaptureWriter::new();
+    writer.send(
+        &mut Connection::midstream(40_000, 9092),
+        End::Server,
+        &request(0)[150..],
+    );
+    let mut unfinished = writer.open(40_001, 9092);
+    writer.send(&mut unfinished, End::Client, &request(0)[..300]);
+    for (port, start) in [(80, "GET /"), (81, "PROXY "), (82, "\x16\x03\x03\0\x40"), (83, "")] {
+        let mut other = writer.open(40_002, port);
+        writer.send(
+            &mut other,
+            End::Client,
+            format!("{start}{SECRET}{SECRET}\r\n").as_bytes(),
+        );
+    }
+    let extracts = BothExtracts::of(&writer.finish());
+    extracts.assert_overwritten(SECRET);
+    extracts.assert_kept("GET /***");
+    extracts.assert_kept([&request(0)[..4], b"****"].concat());
+}
+
+#[test]
+fn a_message_that_is_cut_off_keeps_its_first_fields() {
+    for snap_length in [100, 130, 200] {
+        let extracts = BothExtracts::of(&with_snap_length(&conversation_after(&[]), snap_length + 60));
+        let [redacted, copied] = [&extracts.redacted, &extracts.copied].map(|bytes| report_from(&bytes[..]));
+        let [redacted, copied] = [redacted, copied].map(|report| report.expect("it is a capture").to_string());
+        assert_eq!(redacted, copied);
+        if snap_length > 100 {
+            extracts.assert_overwritten(SECRET);
+        }
+    }
+}
+
+#[test]
+fn a_proxy_header_only_keeps_its_addresses() {
+    let line = b"PROXY TCP4 192.0.2.7 10.20.0.2 50000 9092\r\n";
+    assert_redacted(&conversation_after(line)).assert_kept(line);
+
+    let start = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x17\xc0\0\x02\x07\x0a\x14\0\x02\xc3\x50\x23\x84";
+    let extracts = assert_redacted(&conversation_after(&[&start[..], b"\xe0\0\x08password"].concat()));
+    extracts.assert_overwritten("password");
+    extracts.assert_kept([&start[..], b"\x04\0\x08********"].concat());
+}
+
+#[test]
+fn checksums_signatures_and_the_payload_of_a_reset_are_overwritten() {
+    let window_scale = b"\x03\x03\x07";
+    let options = [&window_scale[..], b"\x13\x12md5-of-password!\0\0\0"].concat();
+    let builder = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4([10, 0, 0, 1], [10, 0, 0, 2], 64);
+    let builder = builder.tcp(40_000, 9092, 1, 1000).rst().options_raw(&options);
+    let mut frame = Vec::new();
+    builder
+        .expect("the options fit")
+        .write(&mut frame, SECRET.as_bytes())
+        .expect("a Vec can grow");
+    frame.extend(b"FCS!");
+
+    let extracts = extracts_of(frame);
+    for secret in [SECRET, "md5-of", "FCS!"] {
+        extracts.assert_overwritten(secret);
+    }
+    extracts.assert_kept(window_scale);
+    let checksum = |capture| tcp_segments(capture).next().expect("there is a segment").checksum();
+    assert_eq!(
+        [checksum(&extracts.redacted) == 0, checksum(&extracts.copied) == 0],
+        [true, false]
+    );
+}
+
+#[test]
+fn of_udp_only_address_lookups_stay() {
+    extracts_of(udp(514, &[SECRET.as_bytes()])).assert_overwritten(SECRET);
+
+    let header = b"\0\x01\x81\x80\0\x01\0\x01\0\0\0\x01";
+    let address = b"\xc0\x0c\0\x01\0\x01\0\0\0\x09\0\x04\x0a\0\0\x07";
+    let text = b"\xc0\x0c\0\x10\0\x01\0\0\0\x09\0\x08\x07private";
+    let lookup = [&header[..], b"\x05kafka\0\0\x01\0\x01", address].concat();
+    let extracts = extracts_of(udp(53, &[&lookup, text]));
+    extracts.assert_overwritten(SECRET);
+    extracts.assert_kept(lookup);
+
+    extracts_of(udp(53, &[header, b"\x05kafka\0\0\x10\0\x01", text])).assert_overwritten(SECRET);
+}

@@ -1,0 +1,227 @@
+//! Keeps the headers of batches, and the lengths, timestamps and offsets of their records. A valid batch gets a new
+//! checksum, and a corrupt one stays corrupt.
+
+use super::codecs::compress_like;
+use super::copy::{CleanCopy, FILLER};
+use crate::bytes::WorkBudget;
+use crate::decode::compression::MAX_BATCH_SIZE;
+use crate::decode::records::layout::{ATTRIBUTES_AT, CRC_AT, LOG_OVERHEAD, MAGIC_AT, RECORDS_AT};
+use crate::decode::records::{BatchHeader, batch_size, has_wrong_checksum, take_legacy_message, take_record};
+use crate::decode::{Codec, DecompressOutcome, crc, decompress, schema_registry};
+
+/// If the header of a batch without a valid checksum declares more records, it probably consists of other bytes.
+const MAX_UNPROVEN_COUNT: u32 = 65_535;
+
+/// Cleans the `records` fields of messages.
+#[derive(Default)]
+pub(super) struct BatchCleaner {
+    /// The decompression that the current message may still cause.
+    pub(super) budget: WorkBudget,
+    /// Whether the current message has compressed records whose clean copy did not fit.
+    pub(super) has_misfit: bool,
+    /// Whether the current bytes are the content of a compressed message of magic 0 or 1.
+    is_in_wrapper: bool,
+}
+
+impl BatchCleaner {
+    /// Cleans consecutive batches, and returns the offset after the last one with a valid checksum.
+    ///
+    /// A batch that is cut off or corrupt has no checksum that proves it to be one. It is only cleaned if the bytes are
+    /// known to start with a batch (`is_aligned`), and it is the first one or follows a valid one. Otherwise, it stays filler.
+    pub(super) fn clean(&mut self, copy: &mut CleanCopy, is_aligned: bool) -> usize {
+        let mut valid_end = 0;
+        let mut at = 0;
+        while let Some(size) = copy.source.get(at..).and_then(batch_size) {
+            let mut batch = copy.part(at..at + size);
+            let is_valid = batch.source.len() == size && !has_wrong_checksum(batch.source);
+            let is_expected = is_aligned && at == valid_end;
+            match batch.source.get(MAGIC_AT) {
+                Some(0 | 1) if is_valid || is_expected => self.clean_message(&mut batch, is_valid),
+                Some(2) if is_valid || is_expected => self.clean_batch(&mut batch, is_valid),
+                _ => break,
+            }
+            at += size;
+            if is_valid {
+                valid_end = at;
+            }
+        }
+        valid_end
+    }
+
+    /// Cleans a batch of magic 2.
+    fn clean_batch(&mut self, batch: &mut CleanCopy, is_valid: bool) {
+        batch.keep(0..CRC_AT);
+        let Some(header) = BatchHeader::parse(batch.source) else {
+            return;
+        };
+        if !is_valid && header.record_count() > MAX_UNPROVEN_COUNT {
+            return;
+        }
+        batch.keep(ATTRIBUTES_AT..RECORDS_AT);
+
+        let mut records = batch.skip(RECORDS_AT);
+        match header.codec() {
+            None => clean_records(&mut records, header.is_control),
+            Some(codec) => self.clean_compressed(&mut records, codec, Some(header.record_count())),
+        }
+        if is_valid {
+            let checksum = crc::castagnoli(&batch.clean[ATTRIBUTES_AT..]);
+            batch.put(CRC_AT, &checksum.to_be_bytes());
+        }
+    }
+
+    /// Cleans a message of magic 0 or 1.
+    fn clean_message(&mut self, message: &mut CleanCopy, is_valid: bool) {
+        const TIMESTAMP_AT: usize = MAGIC_AT + 2;
+        const TWO_LENGTHS: usize = 8;
+
+        message.keep(0..LOG_OVERHEAD);
+        message.keep(MAGIC_AT..TIMESTAMP_AT);
+        let Some(parsed) = take_legacy_message(&mut { message.source }) else {
+            return;
+        };
+        let contents = [parsed.fields.key, parsed.fields.value].into_iter().flatten();
+        let key_at = TIMESTAMP_AT + parsed.time.map_or(0, |_| size_of::<i64>());
+        let content_length: usize = contents.clone().map(<[u8]>::len).sum();
+        if key_at + TWO_LENGTHS + content_length == message.source.len() {
+            keep_between(&mut message.skip(MAGIC_AT), contents);
+        }
+
+        // Kafka allows only one level of compression.
+        let codec = Codec::from_attributes(parsed.attributes as u16);
+        if let (Some(codec), Some(value), false) = (codec, parsed.fields.value, self.is_in_wrapper) {
+            self.clean_compressed(&mut message.part(message.range_of(value)), codec, None);
+        }
+        if is_valid {
+            let checksum = crc::ieee(&message.clean[MAGIC_AT..]);
+            message.put(LOG_OVERHEAD, &checksum.to_be_bytes());
+        }
+    }
+
+    /// Cleans `count` compressed records of magic 2, or with `None` the messages in a wrapper of magic 0 or 1. Data that
+    /// cannot be decompressed stays filler, which cannot be decompressed either.
+    fn clean_compressed(&mut self, data: &mut CleanCopy, codec: Codec, count: Option<u32>) {
+        let is_wrapper = count.is_none();
+        let mut plain = Vec::new();
+        let outcome = decompress(
+            codec,
+            data.source,
+            is_wrapper,
+            MAX_BATCH_SIZE,
+            &mut self.budget,
+            &mut plain,
+        );
+        let stream = match outcome {
+            DecompressOutcome::Corrupt => return,
+            DecompressOutcome::LimitReached => None,
+            DecompressOutcome::Complete => {
+                let mut buffer = Vec::new();
+                let mut records = CleanCopy::new(&plain, &mut buffer);
+                if is_wrapper {
+                    self.is_in_wrapper = true;
+                    self.clean(&mut records, true);
+                    self.is_in_wrapper = false;
+                } else {
+                    clean_records(&mut records, false);
+                }
+                compress_like(codec, records.clean, data.source)
+            }
+        };
+        // The records are too large to read, or a better compressor has written them.
+        let replace_all = || compress_like(codec, &placeholders(count?, data.source.len()), data.source);
+        self.has_misfit |= stream.is_none();
+        data.put(0, &stream.or_else(replace_all).unwrap_or_default());
+    }
+}
+
+/// Cleans uncompressed records of magic 2, up to the first one whose lengths do not add up. After a wrong length, the next
+/// one would be a part of the data.
+fn clean_records(copy: &mut CleanCopy, is_control: bool) {
+    let mut rest = copy.source;
+    let mut end = 0;
+    let mut contents = Vec::new();
+    while let Some((_, fields)) = take_record(&mut rest) {
+        contents.clear();
+        // A transaction marker has two versions, COMMIT or ABORT, and the epoch of the coordinator.
+        let is_marker = matches!(
+            (fields.key, fields.value),
+            (Some([0, 0, 0, 0 | 1]), Some([0, 0, _, _, _, _]))
+        );
+        if !(is_control && is_marker) {
+            contents.extend([fields.key, fields.value]);
+        }
+        if fields
+            .visit_headers(|key, value| contents.extend([Some(key), value]))
+            .is_none()
+        {
+            break;
+        }
+
+        let start = end;
+        end = copy.source.len() - rest.len();
+        keep_between(&mut copy.part(start..end), contents.iter().flatten().copied());
+        if let Some(value) = fields.value {
+            mark_schema(&mut copy.part(copy.range_of(value)));
+        }
+    }
+    // With its length, a record that is cut off stays one.
+    let continued = copy.source[end..].iter().take(4).take_while(|byte| **byte >= 0x80);
+    copy.keep(end..end + continued.count() + 1);
+}
+
+/// Keeps all bytes other than the `contents`, which are slices of the source in ascending order.
+fn keep_between<'a>(copy: &mut CleanCopy, contents: impl Iterator<Item = &'a [u8]>) {
+    let mut at = 0;
+    for content in contents {
+        let range = copy.range_of(content);
+        copy.keep(at..range.start);
+        at = range.end;
+    }
+    copy.keep(at..usize::MAX);
+}
+
+/// Gives a value a Schema Registry prefix if it has had one, because the diagnosis looks for values without one. The id is
+/// made up: nothing proves that the original bytes are an id.
+fn mark_schema(value: &mut CleanCopy) {
+    // The value of an internal topic has been decoded, and is in place already.
+    if value.clean.first() != Some(&FILLER) {
+        return;
+    }
+    if schema_registry::schema_id(value.source).is_some() {
+        value.put(0, &[0, 0, 0, 0, 1]);
+    } else if schema_registry::split_prefix(value.source).is_some() {
+        // These bytes are just as ambiguous.
+        value.put(0, &[0, 0, 0, 1, 0, 0]);
+    }
+}
+
+/// Makes up `count` records without keys for a compressed size of `room` bytes. More than one for each byte could not fit.
+fn placeholders(count: u32, room: usize) -> Vec<u8> {
+    const NO_ATTRIBUTES_OR_TIME: &[u8] = &[0, 0];
+    const NULL_KEY: &[u8] = &[1];
+    const NO_HEADERS: &[u8] = &[0];
+
+    let mut records = Vec::new();
+    for index in 0..room.min(count as usize) {
+        // Snappy can only be padded with data, so the first value is large.
+        let value = vec![FILLER; if index == 0 { room } else { 0 }];
+        let delta = varint(index);
+        let length = varint(value.len());
+        let record = [NO_ATTRIBUTES_OR_TIME, &delta, NULL_KEY, &length, &value, NO_HEADERS].concat();
+        records.extend(varint(record.len()));
+        records.extend(record);
+    }
+    records
+}
+
+/// Encodes a zigzag varint (Kafka's `ByteUtils.writeVarint`).
+fn varint(value: usize) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let mut rest = 2 * value;
+    while rest >= 0x80 {
+        bytes.push(rest as u8 | 0x80);
+        rest >>= 7;
+    }
+    bytes.push(rest as u8);
+    bytes
+}
