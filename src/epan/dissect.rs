@@ -357,11 +357,11 @@ unsafe extern "C" fn kraft_paint(packet: *mut sys::kraft_pdu) {
         };
         // Without a tree, no filter selects the packet.
         if plugin.has_later_passes && !packet.tree.is_null() {
-            plugin.request_frames.visit_needed(dissection, &pdu, |frame| {
-                if let Some(shown) = plugin.frames.shown(frame) {
+            for frame in plugin.request_frames.needed_by(dissection) {
+                if let Some(shown) = plugin.frames.shown(*frame) {
                     packet.depend_on(shown);
                 }
-            });
+            }
         }
         let annotated = plugin.analysis.annotate(dissection, &pdu, &plugin.tape);
         paint::paint(&packet, &annotated, &plugin.frames, &mut plugin.paint);

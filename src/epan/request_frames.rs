@@ -1,42 +1,91 @@
 //! Remembers the frames of each request, so that Wireshark can save them together with its response.
 //!
-//! A response cannot be decoded without its request. Wireshark 4.0 does not follow the dependencies of a dependency, so all
-//! segments of the request have to be named. A frame that may have a byte of a secret never is.
+//! A response cannot be decoded without its request. A request that starts inside a segment is only found again behind the
+//! request before it. And Wireshark 4.0 does not follow the dependencies of a dependency. So a response depends on a *run*
+//! of frames: from the last segment that started with a PDU, to the end of its request.
+//!
+//! A run is only named if all its bytes belong to harmless requests. Wireshark does not pass every segment to the dissector,
+//! so the proof is that the segments are in order, and that their lengths add up to those of the requests.
 
-use foldhash::{HashMap, HashSet};
+use std::ops::Range;
+
 use kraft_analysis::{Analysis, Dissection, Pdu};
-use kraft_net::{Side, TcpHeader, TrackedSegment};
+use kraft_net::{Side, TcpHeader, TrackedSegment, seq_distance};
 use kraft_protocol::bytes::{Tape, contains_hidden};
 use kraft_protocol::decode::connect;
+use kraft_protocol::redact::is_misread;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
-use kraft_protocol::util::{ConnectionId, Direction, FrameRef};
+use kraft_protocol::util::{ConnectionId, Direction};
+use smallvec::SmallVec;
+
+/// A run is not named if it has more frames than this, and also more requests. Each response may depend on each frame, so a
+/// capture has at most this many dependencies for each of its frames and requests.
+const MAX_DEPENDENCIES: usize = 32;
 
 /// What the first pass has learned about the frames of requests. Frames have their numbers in the file.
 #[derive(Default)]
 pub(super) struct RequestFrames {
     /// Both directions of each connection, by its id.
     flows: Vec<[Flow; 2]>,
-    /// For each frame that completes a request of several frames, the earlier ones.
-    reassembled: HashMap<u32, Box<[u32]>>,
-    /// The frames that must not be saved unless the user selects them.
-    secret: HashSet<u32>,
+    /// The last TCP segment with payload, of any connection.
+    segment: FrameSegment,
+    /// The frames of all harmless runs.
+    harmless: Vec<u32>,
+    /// By the number of a frame: the part of `harmless` that a request needs if it ends in that frame.
+    needed: Vec<Range<u32>>,
+}
+
+/// The payload of a frame.
+#[derive(Clone, Copy, Default)]
+struct FrameSegment {
+    frame: u32,
+    /// The length on the wire, in bytes.
+    length: u32,
+    /// The sequence number of the first byte; `None` without TCP.
+    sequence: Option<u32>,
 }
 
 /// One direction of a connection.
 #[derive(Default)]
 struct Flow {
-    /// The frames of the PDU that is not complete yet.
-    frames: Vec<u32>,
-    /// The number of bytes in the current segment that belong to no complete PDU so far.
+    run: Run,
+    /// The sequence number after the last byte so far.
+    next_sequence: Option<u32>,
+    /// The number of bytes that the dissector has got last, and that belong to no complete PDU so far.
     remaining: u32,
-    /// Whether a retransmission may repeat the bytes of a secret.
-    has_had_secret: bool,
+}
+
+/// The frames since the end of a segment was that of a PDU.
+#[derive(Default)]
+struct Run {
+    frames: SmallVec<[u32; 4]>,
+    /// The length of their segments, less that of the PDUs in them.
+    unclaimed_bytes: i64,
+    pdus: usize,
+    /// Whether a PDU is not a harmless request, or a segment is out of order.
+    is_withheld: bool,
 }
 
 impl Flow {
-    fn add(&mut self, frame: u32) {
-        if self.frames.last() != Some(&frame) {
-            self.frames.push(frame);
+    /// Adds a segment, unless it is the last one already.
+    fn add(&mut self, segment: FrameSegment) {
+        if self.run.frames.last() == Some(&segment.frame) {
+            return;
+        }
+        // The last PDU was complete, but the lengths have not added up.
+        if self.remaining == 0 && self.run.pdus > 0 {
+            self.run = Run::default();
+        }
+        self.run.frames.push(segment.frame);
+        self.run.unclaimed_bytes += i64::from(segment.length);
+
+        let Some(sequence) = segment.sequence else { return };
+        if self.next_sequence.is_some_and(|next| seq_distance(sequence, next) < 0) {
+            self.run.is_withheld = true;
+        }
+        let end = sequence.wrapping_add(segment.length);
+        if self.next_sequence.is_none_or(|next| seq_distance(end, next) > 0) {
+            self.next_sequence = Some(end);
         }
     }
 }
@@ -44,20 +93,19 @@ impl Flow {
 impl RequestFrames {
     /// Records a TCP segment. Wireshark does not call the dissector for those in the middle of a PDU.
     pub(super) fn on_tcp_segment(&mut self, header: &TcpHeader, tracked: &TrackedSegment, analysis: &Analysis) {
-        if header.length == 0 || tracked.is_repeated() {
+        if header.length == 0 {
             return;
         }
+        self.segment = FrameSegment {
+            frame: tracked.frame.frame,
+            length: header.length,
+            sequence: Some(header.payload_seq()),
+        };
         let stream = analysis.state().connections.streams.get(tracked.stream);
-        let Some(connection) = stream.and_then(|stream| stream.connection) else {
-            return;
-        };
-        let Some(flows) = self.flows.get_mut(connection.0 as usize) else {
-            return;
-        };
-        let flow = &mut flows[tracked.sender as usize];
-        flow.add(tracked.frame.frame);
-        if flow.has_had_secret && tracked.may_overlap() {
-            self.secret.insert(tracked.frame.frame);
+        let connection = stream.and_then(|stream| stream.connection);
+        let flows = connection.and_then(|connection| self.flows.get_mut(connection.0 as usize));
+        if let (Some(flows), false) = (flows, tracked.is_repeated()) {
+            flows[tracked.sender as usize].add(self.segment);
         }
     }
 
@@ -67,71 +115,63 @@ impl RequestFrames {
         if self.flows.len() <= index {
             self.flows.resize_with(index + 1, Default::default);
         }
+        if self.segment.frame != frame {
+            self.segment = FrameSegment {
+                frame,
+                length,
+                sequence: None,
+            };
+        }
         let flow = &mut self.flows[index][sender as usize];
-        flow.add(frame);
+        flow.add(self.segment);
         flow.remaining = length;
     }
 
     /// Records the next PDU in that payload. `dissection` is `None` after a panic.
     pub(super) fn on_pdu(&mut self, dissection: Option<&Dissection>, pdu: &Pdu, tape: &Tape) {
         let flow = &mut self.flows[pdu.connection.0 as usize][pdu.sender as usize];
-        if dissection.is_none_or(|dissection| dissection.direction == Direction::Request) {
-            let has_secret = dissection.is_none_or(|request| may_have_secret(request, pdu, tape));
-            // A frame brings along the earlier frames of the request that ends in it.
-            let shares_frame = flow.frames.iter().any(|frame| self.secret.contains(frame));
-            if has_secret || shares_frame {
-                self.secret.extend(&flow.frames);
-                flow.has_had_secret |= has_secret && !pdu.is_stray;
-            } else if let [earlier @ .., last] = &flow.frames[..] {
-                if !earlier.is_empty() {
-                    self.reassembled.insert(*last, earlier.into());
-                }
-            }
+        flow.remaining = flow.remaining.saturating_sub(pdu.length);
+        let run = &mut flow.run;
+        run.is_withheld |= !dissection.is_some_and(|dissection| is_harmless_request(dissection, pdu, tape));
+        run.unclaimed_bytes -= i64::from(pdu.length);
+        run.pdus += 1;
+        if run.unclaimed_bytes != 0 {
+            return;
         }
 
-        flow.frames.clear();
-        flow.remaining = flow.remaining.saturating_sub(pdu.length);
-        if flow.remaining > 0 {
-            flow.add(pdu.frame.frame);
+        if !run.is_withheld && run.frames.len().min(run.pdus) <= MAX_DEPENDENCIES {
+            let start = self.harmless.len() as u32;
+            self.needed.resize(pdu.frame.frame as usize + 1, 0..0);
+            for frame in &run.frames {
+                self.harmless.push(*frame);
+                self.needed[*frame as usize] = start..self.harmless.len() as u32;
+            }
         }
+        *run = Run::default();
     }
 
-    /// Calls `visit` with the frames on which a PDU depends: for a response, those of its request, unless they may have a
-    /// secret.
-    pub(super) fn visit_needed(&self, dissection: &Dissection, pdu: &Pdu, mut visit: impl FnMut(u32)) {
-        /// Limits the work for each response. A client has far fewer requests in flight.
-        const MAX_PIPELINED_REQUESTS: usize = 20;
-
-        let (Direction::Response, Some(FrameRef { mut frame, .. })) = (dissection.direction, dissection.counterpart)
-        else {
-            return;
+    /// The frames on which a PDU depends: for a response, those of its request, if they are known to be harmless.
+    pub(super) fn needed_by(&self, dissection: &Dissection) -> &[u32] {
+        let (Direction::Response, Some(request)) = (dissection.direction, dissection.counterpart) else {
+            return &[];
         };
-        // The last frame may go on with another request, whose content is not known until it is complete.
-        let unfinished = &self.flows[pdu.connection.0 as usize][pdu.sender.other() as usize].frames;
-        if self.secret.contains(&frame) || unfinished.first() == Some(&frame) {
-            return;
-        }
-        visit(frame);
-        // A request that starts inside a segment is only found again behind the request before it.
-        for _ in 0..MAX_PIPELINED_REQUESTS {
-            let Some(earlier) = self.reassembled.get(&frame) else {
-                return;
-            };
-            for segment in earlier {
-                visit(*segment);
-            }
-            frame = earlier[0];
+        match self.needed.get(request.frame as usize) {
+            Some(range) => &self.harmless[range.start as usize..range.end as usize],
+            None => &[],
         }
     }
 }
 
-/// Whether a request has a secret, or unread bytes in a place that can have one.
-fn may_have_secret(request: &Dissection, pdu: &Pdu, tape: &Tape) -> bool {
+/// Whether a PDU is a request that has no secret, and no unread bytes in a place that can have one.
+fn is_harmless_request(request: &Dissection, pdu: &Pdu, tape: &Tape) -> bool {
+    if request.direction != Direction::Request || is_misread(tape) {
+        return false;
+    }
     // Its records are usually not decoded in the first pass.
     if request.api.is_some_and(|(key, _)| key == PRODUCE_REQUEST.key) {
-        return connect::may_contain_secret(pdu.captured);
+        return !connect::may_contain_secret(pdu.captured);
     }
-    let is_unread = request.body.is_none() || tape.stop().is_some();
+    let is_read = request.body.is_some() && tape.stop().is_none();
     let mut parts = tape.nodes(pdu.captured).fields();
-    request.may_hide_secrets() && (is_unread || parts.any(|part| contains_hidden(part.events())))
+    !request.may_hide_secrets() || (is_read && !parts.any(|part| contains_hidden(part.events())))
 }

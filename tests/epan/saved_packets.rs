@@ -90,7 +90,12 @@ fn a_frame_with_a_secret_is_not_saved() {
     other[11] = 2;
     let config = format!(r#"{{"properties":{{"password":"{PASSWORD}"}}}}"#);
     let of_connect = batch(0, 0, &[keyed_record(b"connector-db", config.as_bytes())]);
-    let cases: [(&str, &[&[u8]]); 6] = [
+    // The size of a request is too large, so that it swallows the next one.
+    let mut swallowing = [&request[..], &other].concat();
+    let size = swallowing.len() as u32 - 4;
+    swallowing[..4].copy_from_slice(&size.to_be_bytes());
+    let cases: [(&str, &[&[u8]]); 7] = [
+        ("swallowed", &[&swallowing]),
         ("config", &[&alter_configs(1)]),
         ("unknown", &[&with_unknown_version()]),
         ("connect", &[&produce::request_with_batches(9, 1, "worker", of_connect)]),
@@ -103,6 +108,70 @@ fn a_frame_with_a_secret_is_not_saved() {
         let saved = fs::read(save_response_to(name, segments)).expect("tshark has written it");
         assert!(!String::from_utf8_lossy(&saved).contains(PASSWORD), "{name}");
     }
+}
+
+/// A request with a password in its second segment, and then a Produce request that fails. `is_reordered` swaps the segments.
+fn password_before_error(is_reordered: bool) -> Vec<u8> {
+    let secret = alter_configs(1);
+    let (first, second) = secret.split_at(60);
+    assert!(String::from_utf8_lossy(second).contains(PASSWORD));
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    writer.send(&mut connection, End::Client, &produce::request(9, 0, "web", 10));
+    if is_reordered {
+        connection.lose(End::Client, first.len());
+        writer.send(&mut connection, End::Client, second);
+        writer.retransmit(&mut connection, End::Client, secret.len() as u32, first);
+        connection.lose(End::Client, second.len());
+    } else {
+        writer.send(&mut connection, End::Client, first);
+        writer.send(&mut connection, End::Client, second);
+    }
+    for id in 2..5 {
+        writer.send(&mut connection, End::Client, &produce::request(9, id, "web", 10));
+        writer.send(&mut connection, End::Server, &produce::result(9, id, 29, -1));
+    }
+    writer.finish()
+}
+
+#[test]
+fn a_segment_that_tcp_does_not_pass_on_is_not_taken_for_a_part_of_the_next_request() {
+    for (name, is_reordered, preference) in [
+        ("reordered", true, "tcp.reassemble_out_of_order:FALSE"),
+        ("sorted", true, "tcp.reassemble_out_of_order:TRUE"),
+        ("unreassembled", false, "tcp.desegment_tcp_streams:FALSE"),
+    ] {
+        let file = tshark().write(&format!("saved-{name}.pcap"), &password_before_error(is_reordered));
+        let saved = save(&file, name, &["-o", preference, "-Ykraft.error"]);
+        let bytes = fs::read(&saved).expect("tshark has written it");
+        assert!(!String::from_utf8_lossy(&bytes).contains(PASSWORD), "{name}");
+        // At most the first request after the disturbance is withheld.
+        let readable = list(&saved, "kraft.error == 29").lines().count();
+        assert!(readable >= 2, "{name}: {readable}");
+    }
+}
+
+#[test]
+fn many_responses_do_not_each_depend_on_many_frames() {
+    let saved_frames = |segments: usize, requests: i32| {
+        let large = produce::request(9, 0, "web", 1000);
+        let (start, end) = large.split_at(10 * (segments - 1));
+        let mut writer = CaptureWriter::new();
+        let mut connection = writer.open(40_000, 9092);
+        writer.send(&mut connection, End::Client, &produce::request(9, 99, "web", 10));
+        for segment in start.chunks(10) {
+            writer.send(&mut connection, End::Client, segment);
+        }
+        let small = (1..requests).flat_map(|id| produce::request(9, id, "web", 10));
+        writer.send(&mut connection, End::Client, &[end.to_vec(), small.collect()].concat());
+        let response = writer.send(&mut connection, End::Server, &produce::result(9, 1, 29, -1));
+        let file = tshark().write("saved-many.pcap", &writer.finish());
+        let saved = save(&file, "many", &["-Y", &format!("frame.number == {response}")]);
+        list(&saved, "frame").lines().count()
+    };
+    assert_eq!(saved_frames(90, 32), 91);
+    assert_eq!(saved_frames(32, 90), 33);
+    assert_eq!(saved_frames(33, 33), 1);
 }
 
 #[test]

@@ -261,11 +261,6 @@ pub struct TrackedSegment {
 }
 
 impl TrackedSegment {
-    /// Whether the payload has new bytes, but starts before the end of an earlier segment.
-    pub fn may_overlap(&self) -> bool {
-        self.analysis.payload.kind == PayloadKind::PartlyNew
-    }
-
     /// Whether all bytes of the payload were captured before on the same connection.
     pub fn is_repeated(&self) -> bool {
         self.duplicate.is_some() || self.analysis.payload.kind == PayloadKind::Repeated
