@@ -281,6 +281,9 @@ impl Analysis {
             let has_port = |side: Side| connection.endpoints[side as usize].port == port;
             let from_client = has_port(sender.other()) && !has_port(sender);
             connection.release_if_foreign(sender, from_client, incoming.frame, &incoming.segment);
+            if !connection.transport.is_kafka_at(incoming.frame) {
+                connection.latency.wire.on_unread_bytes(sender);
+            }
         }
         if connection.transport.is_kafka_at(incoming.frame) {
             SegmentProtocol::Kafka

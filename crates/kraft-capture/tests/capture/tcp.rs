@@ -1,10 +1,14 @@
 //! Tests that PDUs are found in TCP streams with gaps, truncated segments and other irregularities.
 
+use std::time::Duration;
+
 use etherparse::PacketBuilder;
-use kraft_capture::Reader;
-use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_capture::{Reader, report_from};
+use kraft_testing::capture_writer::{CaptureWriter, Connection, End};
 use kraft_testing::captured::captured_pdus;
+use kraft_testing::produce;
 use kraft_testing::registration::{request, response};
+use kraft_testing::reports::written;
 
 const CLIENT: u16 = 40000;
 const SERVER: u16 = 9093;
@@ -24,6 +28,21 @@ fn sequence_numbers_wrap() {
         .request(50, &pdu[100..])
         .request(154, &self::pdu(10));
     assert_eq!(pdu_locations(&file), [(3, 0, 204, 204), (4, 0, 14, 14)]);
+}
+
+#[test]
+fn text_from_the_middle_of_a_response_is_not_the_start_of_the_next_response() {
+    let mut writer = CaptureWriter::new();
+    let mut connection = Connection::midstream(CLIENT, 9092);
+    writer.send(&mut connection, End::Server, b"the value of a record");
+    for id in 0..3 {
+        writer.send(&mut connection, End::Client, &produce::request(9, id, "web", 10));
+        writer.pause(Duration::from_millis(500));
+        writer.send(&mut connection, End::Server, &produce::result(9, id, 0, id.into()));
+    }
+    let report = report_from(&writer.finish()[..]).expect("it is a capture");
+    let json = written(|out| report.write_json(out));
+    assert!(json.contains(r#""transfer_percent": 0,"#), "{json}");
 }
 
 #[test]
