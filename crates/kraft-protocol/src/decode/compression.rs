@@ -6,8 +6,11 @@
 //! The input is not trusted. Declared sizes do not determine how much memory is allocated, and the output never exceeds
 //! the [`WorkBudget`]. The number of compressed parts is also limited, because even empty ones take time.
 
+use std::cell::RefCell;
+use std::collections::VecDeque;
 use std::io::{ErrorKind, Read};
 
+use flate2::bufread::GzDecoder;
 use lz4_flex::block::DecompressError as Lz4Error;
 use twox_hash::XxHash32;
 use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode;
@@ -164,15 +167,24 @@ impl BoundedOutput<'_> {
 fn decompress_gzip(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
     const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
-    let mut rest = input;
-    loop {
-        output.spend_parts(1)?;
-        output.copy_from(&mut flate2::bufread::GzDecoder::new(&mut rest))?;
-        // Java's `GZIPInputStream` ignores other bytes after a member.
-        if !rest.starts_with(&GZIP_MAGIC) {
-            return Ok(());
-        }
+    thread_local! {
+        /// zlib-rs allocates aligned memory, which glibc before 2.38 rarely reuses. A decoder for each batch takes gigabytes.
+        static DECODER: RefCell<GzDecoder<VecDeque<u8>>> = RefCell::new(GzDecoder::new(VecDeque::new()));
     }
+
+    let mut rest = VecDeque::from(input.to_vec());
+    DECODER.with_borrow_mut(|decoder| {
+        loop {
+            output.spend_parts(1)?;
+            decoder.reset(rest);
+            output.copy_from(decoder)?;
+            rest = std::mem::take(decoder.get_mut());
+            // Java's `GZIPInputStream` ignores other bytes after a member.
+            if !rest.make_contiguous().starts_with(&GZIP_MAGIC) {
+                return Ok(());
+            }
+        }
+    })
 }
 
 /// The four bytes at offset `at`.

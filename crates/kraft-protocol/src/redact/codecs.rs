@@ -1,9 +1,9 @@
 //! Compresses clean records to exactly the length of the original ones.
 
+use std::cell::RefCell;
 use std::io::Write;
 
-use flate2::Compression;
-use flate2::write::GzEncoder;
+use flate2::{Compress, Compression, FlushCompress, Status};
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
 use super::copy::FILLER;
@@ -17,7 +17,7 @@ pub(super) fn compress_like(codec: Codec, plain: &[u8], original: &[u8]) -> Opti
 
     let length = original.len();
     let mut stream = match codec {
-        Codec::Gzip => gzip(plain)?,
+        Codec::Gzip => gzip(plain, length)?,
         Codec::Lz4 => lz4(plain, has_linked_lz4_blocks(original))?,
         Codec::Snappy if original.starts_with(XERIAL_MAGIC) => {
             let block_length = length.checked_sub(XERIAL_MAGIC.len() + XERIAL_VERSIONS.len() + size_of::<u32>())?;
@@ -41,10 +41,20 @@ pub(super) fn compress_like(codec: Codec, plain: &[u8], original: &[u8]) -> Opti
     Some(stream)
 }
 
-fn gzip(plain: &[u8]) -> Option<Vec<u8>> {
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
-    encoder.write_all(plain).ok()?;
-    encoder.finish().ok()
+/// Writes a gzip member of at most `length` bytes.
+fn gzip(plain: &[u8], length: usize) -> Option<Vec<u8>> {
+    const WINDOW_BITS: u8 = 15;
+    thread_local! {
+        /// Like the decoder, it is reused so that the heap does not become fragmented.
+        static ENCODER: RefCell<Compress> = RefCell::new(Compress::new_gzip(Compression::best(), WINDOW_BITS));
+    }
+
+    let mut member = Vec::with_capacity(length);
+    ENCODER.with_borrow_mut(|encoder| {
+        encoder.reset();
+        let status = encoder.compress_vec(plain, &mut member, FlushCompress::Finish).ok()?;
+        (status == Status::StreamEnd).then_some(member)
+    })
 }
 
 /// Writes an lz4 frame. Kafka rejects linked blocks, so that fault has to stay.
