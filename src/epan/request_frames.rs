@@ -13,7 +13,7 @@ use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_net::{Side, TcpHeader, TrackedSegment, seq_distance};
 use kraft_protocol::bytes::{Tape, contains_hidden};
 use kraft_protocol::decode::connect;
-use kraft_protocol::redact::is_misread;
+use kraft_protocol::redact::has_long_tail;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::util::{ConnectionId, Direction};
 use smallvec::SmallVec;
@@ -164,7 +164,7 @@ impl RequestFrames {
 
 /// Whether a PDU is a request that has no secret, and no unread bytes in a place that can have one.
 fn is_harmless_request(request: &Dissection, pdu: &Pdu, tape: &Tape) -> bool {
-    if request.direction != Direction::Request || is_misread(tape) {
+    if request.direction != Direction::Request || request.is_malformed || has_long_tail(tape) {
         return false;
     }
     // Its records are usually not decoded in the first pass.

@@ -8,7 +8,7 @@ use kraft_analysis::{Dissection, Pdu};
 use kraft_net::tls::{RECORD_HEADER_LENGTH, starts_with_application_data};
 use kraft_net::{HEADER_TO_CLIENT_ID, RequestLikelihood, SIZE_PREFIX_LENGTH, is_kerberos_token, request_likelihood};
 use kraft_protocol::bytes::Tape;
-use kraft_protocol::redact::{CleanCopy, FILLER, MessageCleaner};
+use kraft_protocol::redact::{CleanCopy, FILLER, MessageCleaner, has_long_tail};
 
 use super::frame::FrameCleaner;
 use super::handshake::{self, MessageRest};
@@ -92,7 +92,13 @@ impl Redactor {
             // The header shows that the invalid size before it is a size.
             copy.keep(0..HEADER_TO_CLIENT_ID as usize);
         } else {
-            self.messages.clean(&mut copy, tape, dissection.sasl_token_field());
+            // Other bytes hardly ever end with valid tagged fields, so those confirm the layout even before a long tail.
+            let is_flexible = dissection
+                .body
+                .is_some_and(|body| body.flexible.contains(dissection.body_version));
+            let is_misread = dissection.is_malformed || (!is_flexible && has_long_tail(tape));
+            self.messages
+                .clean(&mut copy, tape, dissection.sasl_token_field(), is_misread);
             signatures::keep(&mut copy);
         }
         self.store(place, pdu.length);

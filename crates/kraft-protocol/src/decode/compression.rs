@@ -433,10 +433,11 @@ fn count_zstd_blocks(frame: &[u8]) -> usize {
     count
 }
 
+/// The magic number of a skippable zstd frame. Its lowest four bits can have any value.
+pub(crate) const SKIPPABLE_MAGIC: u32 = 0x184D_2A50;
+
 fn decompress_zstd(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
     const MAGIC: u32 = 0xFD2F_B528;
-    /// The magic number of a skippable frame. Its lowest four bits can have any value.
-    const SKIPPABLE_MAGIC: u32 = 0x184D_2A50;
 
     if input.is_empty() {
         return Err(DecompressOutcome::Corrupt);

@@ -8,7 +8,7 @@ use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
 use super::copy::FILLER;
 use crate::decode::Codec;
-use crate::decode::compression::{XERIAL_MAGIC, has_linked_lz4_blocks, zstd_header_len};
+use crate::decode::compression::{SKIPPABLE_MAGIC, XERIAL_MAGIC, has_linked_lz4_blocks, zstd_header_len};
 
 /// Returns a stream with the content `plain` that is as long as `original`, or `None` if it would be longer.
 pub(super) fn compress_like(codec: Codec, plain: &[u8], original: &[u8]) -> Option<Vec<u8>> {
@@ -73,7 +73,6 @@ fn lz4(plain: &[u8], is_linked: bool) -> Option<Vec<u8>> {
 /// Writes a zstd frame, and the header of a skippable frame that extends to `length` bytes (RFC 8878, section 3.1.2). If
 /// even that header is too long, fills the first frame up with empty blocks and with a dictionary id of 0, which means none.
 fn zstd(plain: &[u8], length: usize) -> Option<Vec<u8>> {
-    const SKIPPABLE_MAGIC: [u8; 4] = [0x50, 0x2a, 0x4d, 0x18];
     const SKIPPABLE_HEADER_LENGTH: usize = 8;
     const EMPTY_BLOCK_LENGTH: usize = 3;
     const DESCRIPTOR_AT: usize = 4;
@@ -82,7 +81,7 @@ fn zstd(plain: &[u8], length: usize) -> Option<Vec<u8>> {
     let mut frame = zstd::bulk::compress(plain, zstd::DEFAULT_COMPRESSION_LEVEL).ok()?;
     let missing = length.checked_sub(frame.len())?;
     if let Some(skipped) = missing.checked_sub(SKIPPABLE_HEADER_LENGTH) {
-        frame.extend(SKIPPABLE_MAGIC);
+        frame.extend(SKIPPABLE_MAGIC.to_le_bytes());
         frame.extend((skipped as u32).to_le_bytes());
         return Some(frame);
     }

@@ -16,11 +16,10 @@ use crate::schema::{self, header};
 /// The fields up to which a message stays even if it is malformed.
 const HEADER_ENDS: [FieldId; 3] = [header::SIZE, header::CLIENT_ID, RESPONSE_HEADER.id_of("CorrelationId")];
 
-/// Whether the fields on a tape may consist of the bytes of other fields, because of a wrong API key, length or count.
-pub fn is_misread(tape: &Tape) -> bool {
-    // Some clients do send a few bytes after the last field.
-    let is_sign = |fault: Fault| fault.is_rejected() || matches!(fault, Fault::TrailingBytes { count: 8.. });
-    tape.find_fault(schema::holds_records, is_sign).is_some()
+/// Whether more bytes follow the last field of a message than some clients are known to send.
+pub fn has_long_tail(tape: &Tape) -> bool {
+    let is_long = |fault| matches!(fault, Fault::TrailingBytes { count: 8.. });
+    tape.find_fault(schema::holds_records, is_long).is_some()
 }
 
 /// Cleans the messages of a capture, one after the other.
@@ -39,8 +38,9 @@ pub struct MessageCleaner {
 
 impl MessageCleaner {
     /// Copies the harmless bytes of the PDU that was decoded onto `tape`. The records of Kafka's internal topics only stay
-    /// if they are on the tape. `token_field` is the field with a SASL token.
-    pub fn clean(&mut self, copy: &mut CleanCopy, tape: &Tape, token_field: Option<FieldId>) {
+    /// if they are on the tape. `token_field` is the field with a SASL token. If the PDU `is_misread` because of a wrong
+    /// API key, length or count, its numbers and names may consist of the bytes of other fields.
+    pub fn clean(&mut self, copy: &mut CleanCopy, tape: &Tape, token_field: Option<FieldId>, is_misread: bool) {
         let is_size_wrong = |fault| matches!(fault, Fault::FrameLength { .. });
         if tape.find_fault(schema::holds_records, is_size_wrong).is_some() {
             return;
@@ -63,7 +63,6 @@ impl MessageCleaner {
             self.clean_batches(copy, value.field, content_at..usize::MAX);
         }
 
-        let is_misread = is_misread(tape);
         if is_misread {
             copy.clean[self.proven_end..].fill(FILLER);
         }

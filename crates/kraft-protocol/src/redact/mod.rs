@@ -11,4 +11,4 @@ mod message;
 mod tokens;
 
 pub use copy::{CleanCopy, FILLER};
-pub use message::{MessageCleaner, is_misread};
+pub use message::{MessageCleaner, has_long_tail};

@@ -159,3 +159,19 @@ fn of_udp_only_address_lookups_stay() {
 
     extracts_of(udp(53, &[header, b"\x05kafka\0\0\x10\0\x01", text])).assert_overwritten(SECRET);
 }
+
+#[test]
+fn a_flexible_message_keeps_its_fields_but_not_the_bytes_after_them() {
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    for id in 0..3 {
+        let mut message = [&request(id), SECRET.repeat(3).as_bytes()].concat();
+        let size = message.len() as u32 - 4;
+        message[..4].copy_from_slice(&size.to_be_bytes());
+        writer.send(&mut connection, End::Client, &message);
+    }
+    let extracts = assert_redacted(&frames_in(&writer.finish()));
+    let last = tcp_segments(&extracts.redacted).last().expect("it has segments");
+    // The partition, the topic and the request each end with a count of 0 tagged fields.
+    assert!(last.payload().ends_with(&[&[0; 3][..], &[b'*'; 21]].concat()));
+}
