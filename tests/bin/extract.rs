@@ -117,6 +117,13 @@ fn the_command_says_what_is_left_and_lists_the_users() {
         kraftshark: SASL users in the file: "ann", "bob".
     "#]].assert_eq(&stderr);
     assert_eq!(passwords, 0);
+
+    let (stderr, passwords) = extract_users("extract-users", &["--client", "shop"]);
+    expect![[r#"
+        kraftshark: Records and credentials are overwritten. The file still has addresses, the names of hosts, topics, groups, clients and users, the servers' error messages, certificates, and lengths.
+        kraftshark: SASL users in the file: "cyd", "dan".
+    "#]].assert_eq(&stderr);
+    assert_eq!(passwords, 0);
 }
 
 #[test]

@@ -96,6 +96,20 @@ fn the_extract_of_a_client_has_all_its_records_with_their_times_and_topics() {
 }
 
 #[test]
+fn the_extract_of_a_client_has_the_original_records_if_payloads_are_kept() {
+    let records_of = |reader: Reader| {
+        let records = reader.records().expect("it is a capture");
+        let own = records.filter(|record| record.client_id.as_deref() == Some("billing-java"));
+        Vec::from_iter(own.map(|record| (record.topic, record.offset, record.payload)))
+    };
+    let original = records_of(Reader::new().file(in_repository(SHOP)));
+    assert!(!original.is_empty());
+
+    let (_, bytes, _) = extract_with(Reader::new().keep_payloads(), SHOP, &of_client("billing-java"));
+    assert_eq!(records_of(Reader::new().stream("The extract", &bytes[..])), original);
+}
+
+#[test]
 fn a_difference_from_the_source_is_reported() {
     let (extract, _, written) = extract(
         "captures/faults/tls-advertised-localhost.pcap",
