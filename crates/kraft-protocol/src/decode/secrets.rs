@@ -12,7 +12,8 @@ const CONFIG_TYPE: &str = "ConfigType";
 const RESOURCE_TYPE: &str = "ResourceType";
 
 /// Hides the values of secret configs: those with a [sensitive](configs::is_sensitive) name, and those that the message
-/// marks as sensitive. The events of the message start at `first_event` and refer to `pdu`.
+/// marks as sensitive. A name or value that [assigns a secret](configs::assigns_secret) is hidden, too.
+/// The events of the message start at `first_event` and refer to `pdu`.
 ///
 /// The mark comes after the value. A value whose mark could not be decoded is hidden, too.
 #[inline(never)]
@@ -38,6 +39,16 @@ pub(super) fn hide_sensitive_configs(tape: &mut Tape, first_event: usize, versio
                 value: FieldValue::Int(number),
                 ..
             } if has_name(field, RESOURCE_TYPE) => resource_type = Some(number),
+            TapeEvent::Leaf {
+                field,
+                at,
+                len,
+                value: FieldValue::Text { prefix },
+            } if (is_config_value(field) || has_name(field, "Name"))
+                && configs::assigns_secret(payload(pdu, at, len, prefix)) =>
+            {
+                tape.hide(position);
+            }
             TapeEvent::Leaf {
                 field,
                 value: FieldValue::Text { .. },

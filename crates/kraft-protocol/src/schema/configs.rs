@@ -45,6 +45,11 @@ pub(crate) fn is_sensitive(resource_type: Option<i64>, name: &[u8]) -> bool {
     }
 }
 
+/// Whether a name or a value has something like `password=`, as it does after a typo in a list of configs.
+pub(crate) fn assigns_secret(text: &[u8]) -> bool {
+    text.rsplit(|byte| *byte == b'=').skip(1).any(suggests_secret)
+}
+
 /// The broker config that `listener.name.LISTENER.CONFIG` overrides for one listener; any other name is returned as it
 /// is. See `DynamicBrokerConfig.brokerConfigSynonyms` in Kafka.
 fn without_listener_prefix(name: &[u8]) -> &[u8] {
@@ -119,6 +124,16 @@ mod tests {
     use super::*;
 
     const TOPIC: i64 = 2;
+
+    #[test]
+    fn only_an_assignment_to_the_name_of_a_secret_counts() {
+        for text in ["2 ssl.key.password=x", "ssl.keystore.key=x", "a=b,apiKey=c"] {
+            assert!(assigns_secret(text.as_bytes()), "{text}");
+        }
+        for text in ["ssl.key.password", "client_id=password", "RULE:^CN=(.*)$/$1/", ""] {
+            assert!(!assigns_secret(text.as_bytes()), "{text}");
+        }
+    }
 
     #[test]
     fn a_broker_config_is_only_shown_if_kafka_defines_it_and_it_is_no_password() {
