@@ -18,8 +18,7 @@ use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::avro::AvroDecoder;
 use kraft_report::not_read::describe_analysis_off;
 use kraft_report::{
-    EVENTS_TAP, HTML_TAP, JSON_TAP, NameMasker, Narrowing, REPORT_TAP, Report, Scope, Style, TableSection, Tap, TapId,
-    submenu_of,
+    EVENTS_TAP, HTML_TAP, JSON_TAP, NameMasker, REPORT_TAP, Report, Scope, Style, TableSection, Tap, TapId, submenu_of,
 };
 use kraft_state::Frontend;
 
@@ -201,7 +200,7 @@ unsafe extern "C" fn kraft_print_report(name: *const c_char, tap: u32) {
     let result = with_plugin(|plugin| {
         let request = REPORT_REQUESTS.lock().ok().and_then(|all| all.get(&tap).cloned());
         let request = request.unwrap_or_default();
-        let mut report = take_report(plugin, tap, &request.narrowing)?;
+        let mut report = take_report(plugin, tap, &request)?;
         if request.is_masked {
             NameMasker::default().mask_report(&mut report);
         }
@@ -220,11 +219,11 @@ unsafe extern "C" fn kraft_print_report(name: *const c_char, tap: u32) {
 }
 
 /// Closes a tap, and returns its report.
-fn take_report(plugin: &mut Plugin, tap: u32, narrowing: &Narrowing) -> io::Result<Report> {
+fn take_report(plugin: &mut Plugin, tap: u32, request: &OptionArguments) -> io::Result<Report> {
     // Free the tape of the last message, so that the report can reuse its memory.
     plugin.tape = Tape::new();
     let scope = if plugin.analysis.engine().depth.diagnoses() {
-        Scope::new(narrowing, plugin.analysis.state())?
+        Scope::new(&request.narrowing, plugin.analysis.state())?
     } else {
         // Without the analysis, no name would match.
         Scope::default()
@@ -234,6 +233,8 @@ fn take_report(plugin: &mut Plugin, tap: u32, narrowing: &Narrowing) -> io::Resu
         .taps
         .close(TapId::whole(index))
         .unwrap_or_else(|| Tap::new(index));
+    // A read filter drops frames before any tap sees them.
+    tap.set_unfiltered(request.filter.is_empty() && !plugin.frames.has_drops());
     let evidence = if index >= REPORT_TAP {
         Some(&mut plugin.evidence)
     } else {

@@ -36,7 +36,10 @@ extern "C" fn kraft_window_update(frame: u32, is_forced: c_int) -> c_int {
         }
         let analysis = &plugin.analysis;
         let report = match plugin.taps.get_mut(TAP) {
-            Some(tap) => tap.report(analysis, Some(&mut plugin.evidence)),
+            Some(tap) => {
+                tap.set_unfiltered(!plugin.frames.has_drops());
+                tap.report(analysis, Some(&mut plugin.evidence))
+            }
             None => Tap::new(DIAGNOSIS_TAP).report(analysis, None),
         };
         if is_forced == 0 && !plugin.window.is_outdated_by(&report) {

@@ -4,15 +4,19 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use kraft::{NotReadReason, Report, Verdict};
+use kraft::{HiddenEntries, NotReadReason, Report, Verdict};
 use kraft_testing::batches::{METADATA_TOPIC, batch_with_payload};
 use kraft_testing::bombs;
 use kraft_testing::capture_writer::{CaptureWriter, Connection, End};
-use kraft_testing::corpus::{all_captures, in_parallel, name, regression_captures};
+use kraft_testing::corpus::{
+    all_captures, in_parallel, is_capture, name, regression_captures, sample_if_quick, whole_corpus,
+};
 use kraft_testing::encapsulation::{ENCAPSULATIONS, fragments, vxlan};
 use kraft_testing::frames::{frames, pcap, replace_frames};
+use kraft_testing::recordings::read_capture;
 use kraft_testing::registration::{request, response};
 use kraft_testing::secrets_capture::SecretsCapture;
+use kraft_testing::sections::listed_rules;
 use kraft_testing::worst_cases::TrafficWriter;
 
 use super::report::read;
@@ -74,6 +78,42 @@ fn both_hosts_give_the_same_report() {
         }
     });
     assert!(compared.len() > 190);
+}
+
+/// Some entries only cite frames that Wireshark never offers to a tap, such as the last ACK of a consumer that has crashed.
+#[test]
+#[ignore = "slow"]
+fn without_a_filter_the_plugin_has_all_entries_of_the_recordings() {
+    let mut captures = whole_corpus();
+    captures.retain(|path| !is_capture(path));
+    in_parallel(&sample_if_quick(captures), |path| {
+        let capture = read_capture(path);
+        let offline = kraft::report_from(&capture[..]).expect("the bundled capture should be readable");
+        let folder = path.parent().map_or("", name);
+        let file = tshark().write(&format!("unfiltered-{folder}-{}.pcap", name(path)), &capture);
+        let plugin = read(&["-r", &file, "-z", "kraft,json"]);
+        assert_eq!(plugin.hidden, HiddenEntries::default());
+        if offline.capture.messages == plugin.capture.messages {
+            assert_eq!(listed_rules(&offline), listed_rules(&plugin));
+        } else {
+            assert!(!plugin.not_read.is_empty());
+        }
+    });
+}
+
+#[test]
+fn a_filter_selects_an_entry_by_any_packet_that_it_cites() {
+    let capture = read_capture("captures/frameworks/streams-wrong-serde.pcap.zst");
+    let file = tshark().write("consumer-crashes.pcap", &capture);
+    for (option, shown, hidden) in [
+        ("kraft,json", 1, 0),
+        ("kraft,json,kraft", 1, 0),
+        ("kraft,json,frame.number < 10", 0, 1),
+    ] {
+        let report = read(&["-r", &file, "-z", option]);
+        let gone = report.warnings.iter().filter(|entry| entry.rule == "members_gone");
+        assert_eq!((gone.count(), report.hidden.warnings), (shown, hidden), "{option}");
+    }
 }
 
 #[test]

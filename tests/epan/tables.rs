@@ -94,7 +94,7 @@ fn a_filter_chooses_which_repetitions_are_counted() {
             assert!(
                 problems
                     .map(|entry| (entry.first_frame, entry.count, entry.last_frame))
-                    .eq([(124, Some(380), 900)]),
+                    .eq([(127, Some(380), 900)]),
                 "{report}"
             );
         }

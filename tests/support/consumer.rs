@@ -44,6 +44,7 @@ pub fn offset_commit(member: &'static str, offset: i64, error: i16) -> (OffsetCo
         .with_partitions(vec![partition]);
     let request = OffsetCommitRequest::default()
         .with_group_id(billing())
+        .with_generation_id_or_member_epoch(if member.is_empty() { -1 } else { 1 })
         .with_member_id(member.into());
     let partition = OffsetCommitResponsePartition::default().with_error_code(error);
     let response_topic = OffsetCommitResponseTopic::default()

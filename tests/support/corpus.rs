@@ -64,6 +64,16 @@ pub fn every_capture() -> Vec<PathBuf> {
     [abnormal, regression_captures(), well_formed].concat()
 }
 
+/// The captures in all folders, also the compressed ones, except for the random messages in `kafka`. They are sorted.
+pub fn whole_corpus() -> Vec<PathBuf> {
+    let mut folders = list_folder(&in_repository("captures"));
+    folders.retain(|folder| folder.is_dir() && name(folder) != "kafka");
+    let mut captures = Vec::from_iter(folders.iter().flat_map(|folder| list_folder(folder)));
+    captures.retain(|path| is_capture(path) || name(path).ends_with(".pcap.zst"));
+    captures.sort();
+    captures
+}
+
 /// Whether one of [`all_captures`] has only valid and complete messages. A test of kraft-protocol checks that its
 /// folder tells.
 pub fn is_well_formed(capture: &Path) -> bool {

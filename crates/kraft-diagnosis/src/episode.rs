@@ -16,7 +16,9 @@ use smallvec::SmallVec;
 
 use super::circumstance::{Circumstance, Circumstances, Effect};
 use super::component::{Attributes, Component, ComponentKind};
-use super::finding::{Citation, Finding, FindingKey, FindingOrigin, Location, LoggedFinding, add_client, hash_of};
+use super::finding::{
+    Citation, Clients, Finding, FindingKey, FindingOrigin, Location, LoggedFinding, add_client, hash_of,
+};
 use super::frames::FrameSet;
 use super::joining::JoinStep;
 use super::period::Period;
@@ -26,6 +28,9 @@ use super::sentence::Sentence;
 
 /// The maximum number of causes of an episode.
 pub(crate) const MAX_CAUSES: usize = 1024;
+
+/// The outcome of a connection that fails because of its client's settings. Other clients on its host may succeed.
+pub(crate) const REJECTED_OUTCOME: &str = "rejected";
 
 /// The maximum number of periods of an episode.
 const MAX_PARTS: usize = 8;
@@ -102,7 +107,7 @@ pub struct Failure {
     /// The text of the symptom with its latest numbers, and the remedy. If `None`, only findings describe the episode.
     pub(crate) words: Option<Box<(Sentence, &'static str)>>,
     /// For slow responses, the latency that the text states. An episode keeps the text of its slowest failure.
-    pub(crate) peak: TimeDelta,
+    pub peak: TimeDelta,
     /// The client, server, partition and error code of the latest failure.
     pub attributes: Attributes,
     /// The cluster of the server whose message or event shows the failure, if that is known. A failure at an unidentified
@@ -594,7 +599,7 @@ pub struct Episode {
     pub(crate) streak: Occurrences,
     /// For an endpoint, the clients that made the first attempts of `streak`. A cause that is only found at a later
     /// attempt lists them as affected, too.
-    pub(crate) earlier_clients: Vec<ClientKey>,
+    pub(crate) earlier_clients: Clients,
     /// The number of failed connections, which are the attempts that have an `outcome`.
     pub failed_connections: u32,
     /// Whether earlier attempts have had another error code or another outcome than the latest.
@@ -644,7 +649,7 @@ impl Episode {
             component,
             frames: failure.frames(),
             failed_connections: if failure.outcome.is_some() { failure.attempts } else { 0 },
-            earlier_clients: Vec::new(),
+            earlier_clients: Clients::new(),
             has_mixed_failures: false,
             streak: failure.seen(),
             requests: BTreeSet::from_iter(failure.request_at(component)),

@@ -286,7 +286,7 @@ pub struct LoggedFinding {
     /// The origin of its first expert item.
     pub origin: FindingOrigin,
     /// The clients on one host whose connections fail in this way, as far as they have client ids.
-    pub(crate) clients: Vec<ClientKey>,
+    pub(crate) clients: Clients,
     /// How often it was found.
     pub occurrences: Occurrences,
     /// The frames of those occurrences.
@@ -305,7 +305,7 @@ impl LoggedFinding {
         let audience = origin.audience(state);
         finding.text = finding.text.for_audience(audience);
         finding.remedy = finding.remedy.for_audience(audience);
-        let mut clients = Vec::new();
+        let mut clients = Clients::new();
         add_client(&mut clients, origin.attributes.client);
         let at = origin.location.at;
         LoggedFinding {
@@ -347,8 +347,11 @@ impl LoggedFinding {
     }
 }
 
+/// A list of clients. Most findings only affect one.
+pub(crate) type Clients = SmallVec<[ClientKey; 1]>;
+
 /// Adds `client` to the list if it has a client id. Only the last `RECENT` entries are checked for a duplicate.
-pub(crate) fn add_client(clients: &mut Vec<ClientKey>, client: Option<ClientKey>) {
+pub(crate) fn add_client(clients: &mut Clients, client: Option<ClientKey>) {
     const RECENT: usize = 16;
 
     let is_new = |client: &ClientKey| !clients.iter().rev().take(RECENT).any(|other| other == client);

@@ -30,7 +30,7 @@ impl<'a> Diagnosis<'a> {
     pub fn new(judged: &'a JudgedCapture, state: &State) -> Diagnosis<'a> {
         let mut entries: Vec<Vec<EntryGroup>> = Vec::new();
         let mut indexes = HashMap::default();
-        for incident in incidents(&judged.problems, state) {
+        for incident in incidents(judged, state) {
             let key = (incident.wording, incident.group.main().status);
             let index = *indexes.entry(key).or_insert(entries.len());
             if index == entries.len() {

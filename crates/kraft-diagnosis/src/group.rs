@@ -38,6 +38,7 @@ impl<'a> EntryGroup<'a> {
             let began = (member.headline.occurrences.first.frame, member.headline.id);
             let has_stopped = member.state != EntryState::Ongoing;
             (
+                member.is_blip,
                 member.status.section(),
                 member.is_over,
                 order(member),
@@ -61,15 +62,12 @@ impl<'a> EntryGroup<'a> {
     pub(crate) fn join(incidents: Vec<EntryGroup<'a>>) -> EntryGroup<'a> {
         let mut members = Vec::new();
         let mut related = Vec::new();
-        let mut periods = Vec::new();
         for incident in incidents {
             members.extend(incident.members);
             related.extend(incident.related.into_iter().flat_map(|victim| victim.members));
-            periods.extend(incident.periods);
         }
         let mut entry = EntryGroup::new(members);
         entry.related = group_by_cause(related).into_iter().map(EntryGroup::new).collect();
-        entry.add_periods(periods);
         entry
     }
 
@@ -100,7 +98,7 @@ impl<'a> EntryGroup<'a> {
 
     /// The time from the start of the first period to the end of the last.
     pub fn span(&self) -> Period {
-        self.periods.iter().copied().fold(self.main().period, Period::join)
+        self.periods.iter().copied().fold(self.periods[0], Period::join)
     }
 
     /// The state of the entry, from the members with the status of the main problem: `Ongoing` if any of them is

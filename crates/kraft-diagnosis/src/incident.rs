@@ -1,20 +1,21 @@
 //! An incident is one fault (the culprit) during one period, with its consequences (the victims). Problems with the
 //! same text are cut into pieces at quiet gaps, and each piece is folded under the piece that likely caused it.
 
-use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use foldhash::HashMap;
-use kraft_protocol::util::{FindingId, OrderBy, TimeDelta};
+use kraft_protocol::util::{FindingId, OrderBy, TimeDelta, Timestamp};
 use kraft_state::State;
 use kraft_state::thresholds::{MAX_ISR_SHRINK_DELAY, MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, QUIET, STALE};
 use smallvec::SmallVec;
 
 use super::component::{Component, ComponentKind, Status};
 use super::episode::Persistence;
+use super::finding::hash_of;
 use super::group::{EntryGroup, group_by_cause, order};
 use super::links::{Entity, Links, holds_up_node};
-use super::period::Period;
-use super::problems::JudgedEpisode;
+use super::period::{EntryState, Period};
+use super::problems::{JudgedCapture, JudgedEpisode};
 use super::rule::Blame;
 use super::sentence::Certainty;
 
@@ -27,7 +28,7 @@ pub struct Incident<'a> {
     /// The problems.
     pub group: EntryGroup<'a>,
     /// The same number for all incidents with the same words.
-    pub(crate) wording: usize,
+    pub(crate) wording: u64,
     /// The time in which the incident can explain others. Only victims that are outages extend it. If all victims did,
     /// unrelated incidents would be chained together.
     reach: Period,
@@ -35,27 +36,22 @@ pub struct Incident<'a> {
     victims: Vec<Incident<'a>>,
 }
 
-/// The incidents that these problems make, worst first.
-pub fn incidents<'a>(problems: &'a [JudgedEpisode], state: &State) -> Vec<Incident<'a>> {
-    let (independent, consequences): (Vec<_>, Vec<_>) =
-        problems.iter().partition(|problem| problem.follows_from.is_none());
+/// The incidents of a capture, worst first.
+pub fn incidents<'a>(judged: &'a JudgedCapture, state: &State) -> Vec<Incident<'a>> {
+    let (independent, consequences): (Vec<_>, Vec<_>) = judged
+        .problems
+        .iter()
+        .partition(|problem| problem.follows_from.is_none());
     let mut pieces = Vec::with_capacity(independent.len());
-    for (wording, members) in group_by_cause(independent).into_iter().enumerate() {
+    for (wording, members) in (0..).zip(group_by_cause(independent.into_iter().chain(&judged.blips))) {
         pieces.extend(cut(members, wording, state));
     }
     add_consequences(&mut pieces, &consequences);
     pieces.order_by(|piece| {
         let main = piece.group.main();
-        // At equal rank, a delay between nodes comes first: it holds up their clients, and not the other way round. The
-        // next criterion is the number of clients for which a server is slow.
+        // At equal rank, a delay between nodes comes first: it holds up their clients, and not the other way round.
         let is_foldable = main.status <= Status::Warning;
-        let rank = is_foldable.then(|| {
-            (
-                order(main),
-                !holds_up_node(main, state),
-                Reverse(main.episode.clients().len()),
-            )
-        });
+        let rank = is_foldable.then(|| (order(main), !holds_up_node(main, state)));
         (main.status.section(), rank, main.headline.occurrences.first.frame)
     });
 
@@ -67,49 +63,38 @@ pub fn incidents<'a>(problems: &'a [JudgedEpisode], state: &State) -> Vec<Incide
     incidents
 }
 
-/// Splits problems with the same words by their status, and at quiet gaps. A milder problem joins a worse one of the same
-/// time if they share the component or the finding.
-fn cut<'a>(mut problems: Vec<&'a JudgedEpisode>, wording: usize, state: &State) -> Vec<Incident<'a>> {
-    #[derive(PartialEq, Eq, Hash)]
-    enum Shared {
-        Component(Component),
-        Finding(FindingId),
-    }
-
-    problems.order_by(|problem| (problem.status.section(), problem.period.first.time));
+/// Splits problems with the same words at quiet gaps. A milder problem joins a worse one of the same time, so that the times
+/// and the count of an entry cover all its failures. A blip only does that, and is no incident by itself.
+fn cut<'a>(mut problems: Vec<&'a JudgedEpisode>, wording: u64, state: &State) -> Vec<Incident<'a>> {
+    problems.order_by(|problem| (problem.is_blip, problem.status.section(), problem.period.first.time));
     let mut pieces: Vec<(Period, Vec<&JudgedEpisode>)> = Vec::new();
-    let mut sharing: HashMap<Shared, SmallVec<[usize; 2]>> = HashMap::default();
+    let mut by_start: BTreeMap<Timestamp, usize> = BTreeMap::new();
     for problem in problems {
         let reach = problem.reach(state);
-        let keys = [
-            Shared::Component(problem.component.as_counted()),
-            Shared::Finding(problem.headline.id),
-        ];
-        let has_status = |index: &usize| pieces[*index].1[0].status == problem.status;
-        // An outage that has ended is no part of a worse one that follows.
-        let has_ended = problem.is_outage() && problem.recovery().is_some();
         let is_near = |index: &usize| {
-            let gap = if has_ended && !has_status(index) {
-                TimeDelta::ZERO
-            } else {
-                QUIET
-            };
-            pieces[*index].0.is_near(reach, gap)
-        };
-        let with_shared = keys.iter().filter_map(|key| sharing.get(key)).flatten().copied();
-        let latest = pieces.len().checked_sub(1).filter(has_status);
-        let index = with_shared.chain(latest).find(is_near).unwrap_or(pieces.len());
-        if index == pieces.len() {
-            pieces.push((reach, Vec::new()));
-        }
-        let (period, members) = &mut pieces[index];
-        *period = period.join(reach);
-        members.push(problem);
-        for key in keys {
-            let indexes = sharing.entry(key).or_default();
-            if !indexes.contains(&index) {
-                indexes.push(index);
+            let (period, members) = &pieces[*index];
+            let is_milder = members[0].status != problem.status;
+            // A failure that goes on must not hide among others that have ended.
+            let is_other_and_over =
+                |member: &&JudgedEpisode| member.is_over && member.headline.id != problem.headline.id;
+            if is_milder && problem.state == EntryState::Ongoing && members.iter().all(is_other_and_over) {
+                return false;
             }
+            // An outage that has ended is no part of a worse one that follows.
+            let is_apart = is_milder && problem.is_outage() && problem.recovery().is_some();
+            period.is_near(reach, if is_apart { TimeDelta::ZERO } else { QUIET })
+        };
+        // Pieces of different statuses may overlap, so also try the one before the last that may be near.
+        let candidates = by_start.range(..=reach.last.time + QUIET).rev().take(2);
+        if let Some(index) = candidates.map(|(_, index)| *index).find(is_near) {
+            let (period, members) = &mut pieces[index];
+            if !problem.is_blip {
+                *period = period.join(reach);
+            }
+            members.push(problem);
+        } else if !problem.is_blip {
+            by_start.insert(reach.first.time, pieces.len());
+            pieces.push((reach, vec![problem]));
         }
     }
     let to_incident = |(reach, members)| Incident {
@@ -140,7 +125,7 @@ fn add_consequences<'a>(pieces: &mut [Incident<'a>], consequences: &[&'a JudgedE
 /// Folds each piece under an earlier one with which it shares an entity and its time.
 fn fold<'a>(pieces: Vec<Incident<'a>>, state: &State) -> Vec<Incident<'a>> {
     let mut culprits: Vec<Incident> = Vec::with_capacity(pieces.len());
-    let mut by_entity: HashMap<Entity, Vec<usize>> = HashMap::default();
+    let mut by_entity: HashMap<Entity, SmallVec<[usize; 2]>> = HashMap::default();
     for piece in pieces {
         let links = Links::of(&piece.group, state);
         let first_sharing = |entity: &Entity| {
@@ -173,6 +158,36 @@ fn fold<'a>(pieces: Vec<Incident<'a>>, state: &State) -> Vec<Incident<'a>> {
     culprits
 }
 
+/// Whether a `culprit` is the kind of fault that can explain a `victim`, given that they share this entity.
+fn can_explain(culprit: &JudgedEpisode, victim: &JudgedEpisode, entity: Entity) -> bool {
+    if culprit.is_rejection() && victim.is_rejection() {
+        return matches!(entity, Entity::Partition(_) | Entity::Group(_));
+    }
+    let is_delay = culprit.is_outage() || culprit.episode.failure.symptom.blame == Blame::Consequence;
+    // The programs on a host may share a client id. So a rejection says nothing about their other requests, one group says
+    // nothing about another, and neither does one slow server.
+    if matches!(entity, Entity::Client(_) | Entity::Component(Component::Client(..))) {
+        let groups = culprit.component.group().zip(victim.component.group());
+        let is_other_group = groups.is_some_and(|(one, other)| one != other);
+        let is_other_server = is_delay
+            && culprit.headline.finding.rule == victim.headline.finding.rule
+            && culprit.server() != victim.server();
+        if culprit.is_rejection() || (victim.is_rejection() && !is_delay) || is_other_group || is_other_server {
+            return false;
+        }
+    }
+    // No outage or slowness explains a wrong password.
+    if is_delay && victim.is_rejection() && victim.headline.finding.certainty() == Certainty::Proven {
+        return false;
+    }
+    // Neither a rejected client nor lost records cause an outage or a delay. But a rejected follower explains delays at its
+    // leader, and a producer that duplicates records explains its own.
+    let is_delayed = victim.episode.failure.is_slowness() || victim.is_waiting_client();
+    let is_beyond_client = victim.is_outage() || (is_delayed && !matches!(entity, Entity::Host(_) | Entity::Client(_)));
+    let is_loss = culprit.is_damage() && culprit.component.target().is_some();
+    !(is_beyond_client && (culprit.is_rejection() || is_loss))
+}
+
 impl<'a> Incident<'a> {
     /// Whether this may follow from another incident, with which it shares an entity.
     fn may_follow_from(&self, other: &Incident, entity: Entity, state: &State) -> bool {
@@ -196,21 +211,13 @@ impl<'a> Incident<'a> {
             culprit.status == Status::Problem && culprit.episode.failure.persistence() != Persistence::Damage;
         let outlasts =
             !own.is_over && culprit.is_over && !still_fails && own.period.last.time > other.reach.last.time + STALE;
-        // No outage or slowness explains a wrong password.
-        let is_delay = culprit.is_outage() || culprit.episode.failure.symptom.blame == Blame::Consequence;
-        let is_proven_rejection = own.is_rejection() && own.headline.finding.certainty() == Certainty::Proven;
-        // A rejected client cannot cause an outage. It only explains slow responses to itself or, if it is a follower,
-        // at its leader.
-        let is_beyond_client = own.is_outage()
-            || (own.episode.failure.is_slowness() && !matches!(entity, Entity::Host(_) | Entity::Client(_)));
-        let is_independent = (is_delay && is_proven_rejection) || (is_beyond_client && culprit.is_rejection());
         let are_brokers = [own, culprit]
             .iter()
             .all(|problem| problem.component.kind() == ComponentKind::Broker);
         let are_peers = are_brokers
             && own.component != culprit.component
             && own.headline.finding.rule == culprit.headline.finding.rule;
-        !outlasts && !is_independent && !are_peers
+        !outlasts && !are_peers && can_explain(culprit, own, entity)
     }
 
     /// Whether this shows at a time at which a `culprit` can explain it.
@@ -292,25 +299,17 @@ impl<'a> Incident<'a> {
         }
     }
 
-    /// Turns the victims into related entries. The time of a victim is only added to the periods of the incident if it
-    /// exceeds `reach` by at most `QUIET`, and its symptom is not just a note.
+    /// Turns the victims into related entries. Slow servers wait for each other, and their clients cannot tell which one
+    /// holds up the others, so they become one entry.
     fn take_in_victims(&mut self) {
-        let earliest = self.reach.first.time - QUIET;
-        let latest = self.reach.last.time + QUIET;
-        let mut periods = Vec::new();
         for victim in self.victims.drain(..) {
-            let span = victim.group.span();
-            if earliest <= span.first.time
-                && span.last.time <= latest
-                && !victim.group.main().episode.failure.symptom.is_note()
-            {
-                match self.group.periods[..] {
-                    [only] => periods.push(only.join(span)),
-                    _ => periods.extend_from_slice(&victim.group.periods),
-                }
+            if self.group.main().is_bare_slowness() && victim.group.main().is_bare_slowness() {
+                self.wording = hash_of((self.wording, victim.wording));
+                self.group.members.extend(victim.group.members);
+                self.group.add_periods(victim.group.periods);
+            } else {
+                self.group.related.push(victim.group);
             }
-            self.group.related.push(victim.group);
         }
-        self.group.add_periods(periods);
     }
 }

@@ -66,7 +66,7 @@ pub use period::{EntryState, Period};
 pub use problems::{ComponentCounts, FailedConnections, JudgedCapture, JudgedEpisode};
 pub use recorder::Recorder;
 pub use rule::{Claim, Evidence, ExpertTarget, PeerReaction, Rule, RuleRole};
-pub use sentence::{Argument, Certainty, Sentence, Template, seconds};
+pub use sentence::{Argument, Certainty, Sentence, Template, error_name, seconds};
 
 pub(crate) use component::Attributes;
 pub(crate) use episode::{Detail, Failure, Persistence};

@@ -6,6 +6,7 @@ use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{ClientRole, HostSet, State};
 
 use super::component::{Component, ComponentKind, Status};
+use super::episode::Detail;
 use super::finding::FindingOrigin;
 use super::group::EntryGroup;
 use super::problems::JudgedEpisode;
@@ -42,7 +43,9 @@ pub(crate) enum Entity {
     Server(Endpoint),
     /// A port of the local host, which has several names and addresses.
     Loopback(u16),
+    /// A partition, or a whole topic.
     Partition(TopicPartition),
+    /// A group or a transactional id.
     Group(Name),
     Component(Component),
     /// A client, as the one who waits.
@@ -108,8 +111,12 @@ impl Links {
         let main = group.main();
         let is_foldable = main.status <= Status::Warning || main.is_consequence() || main.episode.failure.is_pause();
         let mut links = Links::default();
-        // A violation of the protocol already has its consequences, and follows from nothing else.
-        for member in group.members.iter().filter(|member| !member.is_violation()) {
+        // A violation of the protocol already has its consequences, and follows from nothing else. A blip is only counted.
+        for member in group
+            .members
+            .iter()
+            .filter(|member| !member.is_violation() && !member.is_blip)
+        {
             links.add_outage(member, state);
             if is_foldable {
                 links.add_named(member, state);
@@ -146,9 +153,12 @@ impl Links {
         }
     }
 
-    /// Adds the component of a problem, the listener of a broker, and the entities that its words name.
+    /// Adds the component of a problem, the group or transactional id of its requests, the listener of a broker, and the entities that its words name.
     fn add_named(&mut self, problem: &JudgedEpisode, state: &State) {
         self.named.insert(Entity::Component(problem.component.as_counted()));
+        if let Detail::Key(key) = problem.episode.failure.detail {
+            self.named.insert(Entity::Group(key));
+        }
         if let Component::Broker(node) = problem.component {
             let attempt = state
                 .cluster
@@ -188,7 +198,7 @@ impl Links {
         }
     }
 
-    /// Adds what the roles imply: a client waits because of its other faults, a broker's clients wait for its followers,
+    /// Adds what the roles imply: a client waits because of its other faults, a consumer needs its topic and its group, a broker's clients wait for its followers,
     /// an ISR needs them, too, all nodes need the quorum, and the quorum needs its voters.
     fn add_dependencies(&mut self, problem: &JudgedEpisode, state: &State) {
         let client = problem.episode.client();
@@ -208,6 +218,15 @@ impl Links {
         if problem.is_consequence() {
             let server = problem.episode.server();
             self.depends_on.extend(server.map(|server| Entity::Host(server.host)));
+            let topic = problem
+                .component
+                .target()
+                .map(|target| TopicPartition::topic(target.topic));
+            self.depends_on.extend(topic.map(Entity::Partition));
+        }
+        if problem.is_consequence() && problem.component.kind() == ComponentKind::Reader {
+            let group = client.and_then(|client| state.clients.get(client)?.group());
+            self.depends_on.extend(group.map(Entity::Group));
         }
 
         let is_follower = client.is_some_and(|client| state.role_of(client) == ClientRole::Follower);

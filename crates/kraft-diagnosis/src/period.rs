@@ -32,6 +32,13 @@ impl Period {
         }
     }
 
+    /// The time that both periods cover. Returns `None` if there is none.
+    pub(crate) fn overlap(self, other: Period) -> Option<Period> {
+        let first = Period::between(self.first, other.first).last;
+        let last = Period::between(self.last, other.last).first;
+        (first.time <= last.time).then_some(Period { first, last })
+    }
+
     /// Whether the periods overlap, or are at most `gap` apart.
     pub(crate) fn is_near(self, other: Period, gap: TimeDelta) -> bool {
         self.first.time - other.last.time <= gap && other.first.time - self.last.time <= gap

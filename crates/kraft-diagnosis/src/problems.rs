@@ -16,7 +16,7 @@ use kraft_state::{ClusterKey, Occurrences, State};
 
 use super::component::{Component, ComponentKind, Status};
 use super::engine::Engine;
-use super::episode::{Detail, Episode, MAX_CAUSES, Persistence};
+use super::episode::{Detail, Episode, MAX_CAUSES, Persistence, REJECTED_OUTCOME};
 use super::finding::{Citation, EventLabel, Finding, Location, LoggedFinding, hash_of};
 use super::frames::FrameSet;
 use super::log::ExpertLog;
@@ -41,6 +41,8 @@ pub struct JudgedEpisode {
     pub period: Period,
     /// Whether the problem lies in the past. Damage stays, but is over once no more is done.
     pub is_over: bool,
+    /// Whether the failure is too brief for an entry of its own.
+    pub(crate) is_blip: bool,
     /// The words of the symptom. `None` if the headline stands alone.
     pub symptom: Option<Rc<LoggedFinding>>,
     /// The finding that explains or shows the problem, or else the symptom.
@@ -59,6 +61,14 @@ impl JudgedEpisode {
         match periods.last_mut() {
             Some(latest) => *latest = Period::between(latest.first, self.period.last),
             None => periods.push(self.period),
+        }
+        // If the entry only describes some of the errors of its episode, it only has their times.
+        if self.explained_symptom().is_none() && self.headline.origin.attributes.error.is_some() {
+            let own = self.headline.period();
+            periods = Vec::from_iter(periods.iter().filter_map(|period| period.overlap(own)));
+            if periods.is_empty() {
+                periods.push(own);
+            }
         }
         periods
     }
@@ -79,6 +89,11 @@ impl JudgedEpisode {
         matches!(self.component, Component::Client(..))
             && self.is_unexplained_wait()
             && !self.episode.failure.symptom.is_state
+    }
+
+    /// Whether the problem only says that a server is slow, without a cause.
+    pub fn is_bare_slowness(&self) -> bool {
+        self.episode.failure.is_slowness() && self.headline.finding.rule == self.episode.failure.symptom
     }
 
     /// Whether the problem is an effect that cannot be undone, such as lost or duplicated records.
@@ -151,13 +166,10 @@ impl JudgedEpisode {
 
     /// Whether a server has rejected a client for another reason than being unavailable.
     pub(crate) fn is_rejection(&self) -> bool {
-        let is_rejected = self
-            .episode
-            .failure
-            .attributes
-            .error
-            .is_some_and(|code| !is_unavailable(code));
-        is_rejected && self.component.client().is_some()
+        let failure = &self.episode.failure;
+        let has_error = failure.attributes.error.is_some_and(|code| !is_unavailable(code));
+        let is_of_client = self.component.client().is_some() || self.component.kind() == ComponentKind::Group;
+        (has_error || failure.outcome == Some(REJECTED_OUTCOME)) && is_of_client
     }
 
     /// The server at which the problem shows, if there is one.
@@ -278,8 +290,8 @@ pub struct JudgedCapture<'a> {
     pub problems: Vec<JudgedEpisode>,
     /// The episodes in which connections have failed, however briefly.
     pub failed_connections: Vec<FailedConnections>,
-    /// The status of each episode that has no entry.
-    blips: Vec<(Component, Status)>,
+    /// The failures that are too brief for an entry of their own. They count in an entry with their words and their time.
+    pub(crate) blips: Vec<JudgedEpisode>,
     /// The findings that are symptoms themselves, and still hold.
     holding: HashSet<FindingId>,
     engine: Engine,
@@ -343,10 +355,8 @@ impl<'a> JudgedCapture<'a> {
 
     /// Adds the problems of all episodes with the key of `episode`.
     fn add(&mut self, episode: &Episode, open: Option<&Rc<Episode>>) {
-        match &self.judge(episode) {
-            Some(judgment) if judgment.is_notable() => self.add_periods(judgment),
-            Some(blip) => self.blips.push((self.latest_component(episode), blip.status)),
-            None => {}
+        if let Some(judgment) = self.judge(episode) {
+            self.add_periods(&judgment);
         }
 
         // The causes of a failure that no success has followed are worth a note, even if it cannot be judged. After a
@@ -376,6 +386,7 @@ impl<'a> JudgedCapture<'a> {
                     },
                     period: cause.period(),
                     is_over: is_stale,
+                    is_blip: false,
                     symptom: None,
                     headline: Rc::clone(cause),
                     follows_from: None,
@@ -390,7 +401,7 @@ impl<'a> JudgedCapture<'a> {
         let sum = &whole.episode;
         // An open episode does not include the past episodes with its key, so add those separately.
         if let (true, Some(past)) = (sum.is_open(), self.engine.past.get(sum.component, &sum.failure)) {
-            if let Some(earlier) = self.judge_past(past).filter(Judgment::is_notable) {
+            if let Some(earlier) = self.judge_past(past) {
                 self.add_periods(&earlier);
             }
         }
@@ -402,14 +413,14 @@ impl<'a> JudgedCapture<'a> {
         let flaps = (sum.failure.symptom.blame == Blame::Outage || whole.is_ongoing)
             && sum.past.as_ref().is_some_and(|past| past.recurring_for.is_some());
         let is_as_serious = |part: &Judgment| part.status.section() <= whole.status.section() && part.is_notable();
-        if !sum.is_open() && !flaps && parts.iter().any(is_as_serious) {
-            parts.retain(Judgment::is_notable);
-        } else if self.may_span_incidents(sum, &problems) {
+        let are_separate = !whole.is_notable() || (!sum.is_open() && !flaps && parts.iter().any(is_as_serious));
+        if !are_separate {
+            if !self.may_span_incidents(sum, &problems) {
+                parts.clear();
+            }
             for part in parts.iter_mut().filter(|part| !part.episode.failure.is_excused()) {
                 part.status = whole.status;
             }
-        } else {
-            parts.clear();
         }
 
         if !parts.is_empty() {
@@ -418,7 +429,14 @@ impl<'a> JudgedCapture<'a> {
                 limit_to_part(&mut problem.headline, &problem.episode);
             }
         }
-        self.problems.append(&mut problems);
+        for problem in problems {
+            let list = if problem.is_blip {
+                &mut self.blips
+            } else {
+                &mut self.problems
+            };
+            list.push(problem);
+        }
     }
 
     /// Whether the periods of an episode may have different culprits: they are waits of a component that otherwise works, or
@@ -518,6 +536,7 @@ impl<'a> JudgedCapture<'a> {
                 state,
                 period,
                 is_over: !judgment.is_ongoing || (is_long_ago && state != EntryState::Ongoing),
+                is_blip: !judgment.is_notable(),
                 symptom: symptom.clone(),
                 headline,
                 follows_from,
@@ -646,10 +665,12 @@ impl<'a> JudgedCapture<'a> {
             .problems
             .iter()
             .filter(|problem| problem.symptom.is_some() || problem.status != Status::Note);
-        let reported = judged.map(|problem| (problem.component, problem.status));
+        let reported = judged
+            .chain(&self.blips)
+            .map(|problem| (problem.component, problem.status));
 
         let mut statuses: HashMap<Component, Status> = HashMap::default();
-        for (component, status) in working.chain(reported).chain(self.blips.iter().copied()) {
+        for (component, status) in working.chain(reported) {
             if !is_counted(component) {
                 continue;
             }

@@ -209,7 +209,8 @@ pub(crate) fn api_name(key: i16) -> &'static str {
     schema::api(key).map_or("unknown API", |api| api.name)
 }
 
-fn error_name(code: i64) -> &'static str {
+/// The name of an error code in Kafka: `NOT_CONTROLLER`.
+pub fn error_name(code: i64) -> &'static str {
     ValueNames::ErrorCodes.name_of(code).unwrap_or("an unknown error")
 }
 

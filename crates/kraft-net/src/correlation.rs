@@ -224,6 +224,11 @@ impl<F: Default> InFlightRequests<F> {
         self.pending.is_empty()
     }
 
+    /// The pending requests, sorted by correlation id.
+    pub fn iter(&self) -> impl Iterator<Item = &Exchange<F>> {
+        self.pending.values().map(Box::as_ref)
+    }
+
     /// What was kept of each pending request, for updating.
     pub fn facts_mut(&mut self) -> impl Iterator<Item = &mut F> {
         self.pending.values_mut().map(|exchange| &mut exchange.fact)

@@ -15,6 +15,7 @@ use kraft_state::{ReaderId, State};
 
 use super::cell::{Cell, Cells};
 use super::filter;
+use super::row_entries::error_codes;
 use super::rule_name::RuleName;
 use crate::scope::Labels;
 
@@ -23,6 +24,10 @@ pub(crate) const MAX_LISTED: usize = 3;
 
 /// The maximum number of entries in each list of the text and HTML output.
 pub(crate) const MAX_ENTRIES_SHOWN: usize = 50;
+
+/// The remedy if several servers are slow at the same time.
+const SLOW_SERVERS_REMEDY: &str = "Nodes wait for each other to replicate, so one slow node can delay the others. Check the log \
+    and request metrics of each. The latency breakdown (--table latency) shows where the time goes";
 
 /// A problem or a note in a [`Report`](super::Report).
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -59,6 +64,9 @@ pub struct Entry {
     pub pause: bool,
     /// Whether the entry is about an effect that cannot be undone, such as lost records.
     pub damage: bool,
+    /// The error codes that servers have sent in the latest failures of the entry and of its related entries.
+    #[serde(default)]
+    pub errors: Vec<i64>,
     /// The suggested fix. May be empty.
     pub remedy: RedactableText,
     /// The clients, brokers and nodes that were seen to be affected. There may be others.
@@ -303,7 +311,12 @@ impl<'a> EntryBuilder<'a> {
         let explanation = &main.headline;
         let parties = affected_parties(group);
         let tally = Tally::of(group);
-        let (text, cause) = self.text_and_cause(main, &parties, &tally);
+        let (mut text, cause) = self.text_and_cause(main, &parties, &tally);
+        let mut remedy = self.remedy(&main.headline);
+        if let Some(all_servers) = self.describe_slow_servers(group) {
+            text = all_servers;
+            remedy = SLOW_SERVERS_REMEDY.to_owned().into();
+        }
         let span = group.span();
         let state = group.state();
         Entry {
@@ -314,12 +327,7 @@ impl<'a> EntryBuilder<'a> {
                 kind: main.component.kind(),
                 name: text_of(main.component.name(), self.state),
             },
-            severity: match main.status {
-                Status::Problem => explanation.finding.rule.info.severity.max(Severity::Warn),
-                Status::Warning => Severity::Warn,
-                Status::Note => Severity::Note,
-                Status::Resolved | Status::Ok => explanation.finding.rule.info.severity,
-            },
+            severity: severity_of(main),
             certainty: explanation.finding.certainty(),
             text,
             cause,
@@ -331,7 +339,8 @@ impl<'a> EntryBuilder<'a> {
             affected: self.affected(group, &parties),
             pause: main.episode.failure.is_pause(),
             damage: group.members.iter().any(|member| member.is_damage()),
-            remedy: self.remedy(&main.headline),
+            errors: distinct_errors(group),
+            remedy,
             who: parties
                 .iter()
                 .map(|who| build_text(|out| write_who(*who, names, out)))
@@ -393,6 +402,36 @@ impl<'a> EntryBuilder<'a> {
         (text.compact(), Some(cause))
     }
 
+    /// Names each slow server of a group with its highest latency. Returns `None` unless there are several.
+    fn describe_slow_servers(&self, group: &EntryGroup) -> Option<RedactableText> {
+        let mut peaks = BTreeMap::new();
+        for member in group.members.iter().filter(|member| member.is_bare_slowness()) {
+            let peak = peaks.entry(member.server()?).or_default();
+            *peak = member.episode.failure.peak.max(*peak);
+        }
+        let count = peaks.len();
+        if count < 2 {
+            return None;
+        }
+        let mut text = RedactableText::from(format!("Requests to {count} servers are slow: responses take up to"));
+        for (index, (server, peak)) in (1..).zip(peaks) {
+            let separator = match index {
+                1 => "",
+                _ if index == count => " and",
+                _ => ",",
+            };
+            let mut words = say!(
+                "{separator} {peak} at {server}",
+                separator,
+                peak = Argument::Time(peak),
+                server
+            );
+            words.name_hosts(self.state);
+            words.write(&self.state.names, &mut text);
+        }
+        Some(text)
+    }
+
     /// The remedy of a problem. If that names a topic by its id or by an inferred name, the remedy says so.
     fn remedy(&self, problem: &LoggedFinding) -> RedactableText {
         let names = &self.state.names;
@@ -443,6 +482,17 @@ impl<'a> EntryBuilder<'a> {
     }
 }
 
+/// The severity of the entry that has this main problem.
+fn severity_of(main: &JudgedEpisode) -> Severity {
+    let of_rule = main.headline.finding.rule.info.severity;
+    match main.status {
+        Status::Problem => of_rule.max(Severity::Warn),
+        Status::Warning => Severity::Warn,
+        Status::Note => Severity::Note,
+        Status::Resolved | Status::Ok => of_rule,
+    }
+}
+
 /// The parties of the problems of a group, without duplicates.
 fn affected_parties(group: &EntryGroup) -> Vec<Component> {
     // A finding may explain several symptoms.
@@ -466,6 +516,13 @@ fn affected_parties(group: &EntryGroup) -> Vec<Component> {
         }
     }
     parties
+}
+
+/// The error codes of a group and of those that are folded under it, without duplicates.
+fn distinct_errors(group: &EntryGroup) -> Vec<i64> {
+    let mut known = HashSet::default();
+    let codes = group.all_members().flat_map(error_codes);
+    codes.filter(|code| known.insert(*code)).collect()
 }
 
 /// The named arguments of a symptom and its explanation, sorted by name. Those of the cause take precedence.

@@ -11,6 +11,7 @@ use kraft_protocol::util::{FindingId, RedactableText};
 
 use super::entry::{Entry, EntryRoom, build_text};
 use super::evidence::{EvidenceLog, reason_of_occurrence};
+use super::rule_name::RuleName;
 use super::text::lines::sanitize;
 
 /// The expert items that repeat a problem and a warning of the report on its evidence.
@@ -50,29 +51,30 @@ impl MarkKind {
 pub struct Mark {
     /// The section of the entry.
     pub kind: MarkKind,
-    /// The entry, without those that are folded under it.
-    pub entry: Entry,
+    /// The number of the entry in its section, from 1.
+    pub number: u32,
+    /// The rule of the entry.
+    pub rule: RuleName,
+    /// The words of the entry, beginning with its title.
+    sentences: Vec<String>,
 }
 
 impl Mark {
     /// The sanitized words of the entry, beginning with its title, in lines that fit into the label of a tree item.
     pub fn lines(&self) -> Vec<String> {
         let options = textwrap::Options::new(200).word_splitter(textwrap::WordSplitter::NoHyphenation);
-        let sentences = self.entry.sentences();
-        let lines = sentences.iter().flat_map(|sentence| textwrap::wrap(sentence, &options));
+        let lines = self
+            .sentences
+            .iter()
+            .flat_map(|sentence| textwrap::wrap(sentence, &options));
         lines.map(|line| sanitize(&line)).collect()
-    }
-
-    /// The number of the entry in its section, from 1.
-    pub fn number(&self) -> u32 {
-        self.entry.number.expect("the entry is in a section")
     }
 
     /// Returns `Problem 1` or `Warning 2`.
     pub fn name(&self) -> String {
         match self.kind {
-            MarkKind::Problem => format!("Problem {}", self.number()),
-            MarkKind::Warning => format!("Warning {}", self.number()),
+            MarkKind::Problem => format!("Problem {}", self.number),
+            MarkKind::Warning => format!("Warning {}", self.number),
         }
     }
 }
@@ -118,9 +120,13 @@ impl Marks {
 
         let mut marks = Vec::new();
         for (kind, entries) in [(MarkKind::Problem, problems), (MarkKind::Warning, warnings)] {
-            for mut entry in entries {
-                entry.related = Vec::new();
-                marks.push(Mark { kind, entry });
+            for (number, entry) in (1..).zip(entries) {
+                marks.push(Mark {
+                    kind,
+                    number,
+                    sentences: entry.sentences(),
+                    rule: entry.rule,
+                });
             }
         }
         Marks { marks, evidence }

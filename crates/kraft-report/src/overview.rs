@@ -126,24 +126,27 @@ impl Report {
         self.tables.get(section).map_or(&[], Vec::as_slice)
     }
 
-    /// The number of clients in the table of producers or consumers, without those that only have failures or have gone.
+    /// The number of clients in the table of producers or consumers whose last request has succeeded, and that have not gone.
     pub(crate) fn count_working_clients(&self, table: &str) -> u64 {
         const CLIENT: [&str; 2] = ["client", "client_address"];
 
         let members = self.presence(CLIENT);
         let mut clients = HashSet::default();
         for row in self.rows_of(table) {
-            let has_failures = row.number("failed") > Some(0) || status_of(row) < Status::Resolved;
             let has_records = row.number("acknowledged") > Some(0) || row.number("received") > Some(0);
             let client = CLIENT.map(|column| row.text(column));
             // A member that its group has dropped has no row.
             let is_present = members.get(&client).copied().unwrap_or(row.text("member_of").is_none());
-            let is_unanswered = row.number("last_fetch").is_some() && row.number("fetches") <= Some(0);
-            if is_present && (has_records || !(has_failures || is_unanswered)) {
+            if is_present && (has_records || status_of(row) >= Status::Resolved) {
                 clients.insert(client);
             }
         }
-        clients.len() as u64
+        let is_working = |row: &&Cells| {
+            // The other tables name a client without an id by its address.
+            let address = row.text("address");
+            row.text("last_outcome") == Some("ok") && clients.contains(&[row.text("client").or(address), address])
+        };
+        self.rows_of("clients").iter().filter(is_working).count() as u64
     }
 
     /// For each group or client that these columns of the members table name, whether one of its members is still there.

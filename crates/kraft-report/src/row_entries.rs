@@ -166,7 +166,7 @@ fn role_of(client: ClientKey, component: Component, topic: Option<Name>) -> Opti
 }
 
 /// The error codes of the latest failure of a problem, and of its cause.
-fn error_codes(problem: &JudgedEpisode) -> impl Iterator<Item = i64> {
+pub(crate) fn error_codes(problem: &JudgedEpisode) -> impl Iterator<Item = i64> {
     problem
         .episode
         .failure

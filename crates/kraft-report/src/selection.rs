@@ -268,6 +268,8 @@ fn read_traffic(dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) 
 pub(crate) struct Selection {
     /// Whether there is no filter and each PDU is passed only once. Then nothing is stored for each PDU.
     is_all: bool,
+    /// Whether there is no filter. That also selects the frames that the host never offers to a filter, such as a bare ACK.
+    pub(crate) is_unfiltered: bool,
     /// A bit for each [`PduId`].
     pdus: Vec<u64>,
     /// The frames with findings about connections.
@@ -287,6 +289,7 @@ impl Selection {
     pub(crate) fn all() -> Selection {
         Selection {
             is_all: true,
+            is_unfiltered: true,
             ..Selection::default()
         }
     }
@@ -333,15 +336,15 @@ impl Selection {
     pub(crate) fn contains_place(&self, place: PduOrFrame) -> bool {
         match place {
             PduOrFrame::Pdu(pdu) => self.contains(pdu),
-            PduOrFrame::Frame(frame) => self.is_all || self.frames.contains(&frame),
+            PduOrFrame::Frame(frame) => self.is_unfiltered || self.frames.contains(&frame),
         }
     }
 
-    /// A predicate for the episodes whose first or last occurrence, or an occurrence of one of their causes, has passed
-    /// the filter.
+    /// A predicate for the episodes whose first or last occurrence, one of whose cited packets, or an occurrence of one of
+    /// whose causes has passed the filter.
     pub(crate) fn episode_filter(&self, analysis: &Analysis) -> impl Fn(&Episode) -> bool {
         let mut findings = HashSet::default();
-        if !self.is_all {
+        if !self.is_unfiltered {
             let occurrences = analysis.engine().log.occurrences();
             findings.extend(
                 occurrences
@@ -350,8 +353,10 @@ impl Selection {
             );
         }
         move |episode| {
-            let has_evidence =
-                self.contains_place(episode.failure.first.into()) || self.contains_place(episode.failure.last.into());
+            let failure = &episode.failure;
+            let cited = failure.citations.iter().flat_map(|citation| &citation.places);
+            let mut evidence = cited.chain([&failure.first, &failure.last]);
+            let has_evidence = self.is_unfiltered || evidence.any(|at| self.contains_place((*at).into()));
             has_evidence || episode.causes.iter().any(|cause| findings.contains(cause))
         }
     }

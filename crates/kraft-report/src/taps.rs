@@ -121,6 +121,11 @@ impl Tap {
         }
     }
 
+    /// Says whether the tap has no display filter. Its report then hides nothing, whichever frames the tap was given.
+    pub const fn set_unfiltered(&mut self, is_unfiltered: bool) {
+        self.selection.is_unfiltered = is_unfiltered;
+    }
+
     /// Builds the report for the PDUs so far. Without `evidence`, its entries have no proof.
     pub fn report(&mut self, analysis: &Analysis, evidence: Option<&mut EvidenceLog>) -> Report {
         self.report_on(&Scope::default(), analysis, evidence)

@@ -54,7 +54,7 @@ impl ProblemTracker {
         let state = analysis.state();
         let now = state.latest_frame();
         let judged = analysis.judge();
-        let incidents = incidents(&judged.problems, state);
+        let incidents = incidents(&judged, state);
         let builder = EntryBuilder::new(state);
 
         let mut opened = Vec::new();

@@ -88,6 +88,7 @@ pub use endpoint::unidentified::{
 };
 pub use group::offsets::CurrentOffsets;
 pub use group::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
+pub use group::update_group::SERVING_CODES;
 pub use group::{
     Assignment, BackwardCommits, ClientOccurrences, CommitTrend, CommittedOffset, ConsumerGroup, GroupDescription,
     GroupMember, GroupProgress, GroupState, LagSample, LagTrend, LagValue, Restarts, Standstill,

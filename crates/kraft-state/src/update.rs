@@ -16,6 +16,7 @@ use crate::facts::{
     Facts, IsrUpdate, MessageContent, OffsetCommit, PendingCommit, ProduceInfo, RequestInfo, ResponseError, admin,
 };
 use crate::group::update_group;
+use crate::is_fetch_api;
 use crate::partition::update_progress;
 use crate::timeline::cluster_changes::Author;
 
@@ -46,7 +47,12 @@ pub fn apply_identity(facts: &Facts, state: &mut State) {
 /// response.
 pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     if let Some(request) = facts.message.cast::<ProduceRequest>() {
+        state.clients.all.entry(facts.client).last_produce = Some(facts.pdu_ref());
         return RequestInfo::Produce(ProduceInfo::read(request, facts, &state.names));
+    }
+    let is_transfer = facts.kind.key == PRODUCE_REQUEST.key || is_fetch_api(facts.kind.key);
+    if is_transfer && facts.direction == Direction::Response && !facts.is_too_late {
+        state.clients.all.entry(facts.client).has_transfer_error = Some(!facts.errors.errors.is_empty());
     }
     state.record_deletions(facts);
 

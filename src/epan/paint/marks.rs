@@ -81,7 +81,7 @@ fn paint_mark(packet: &Packet, analysis: &Analysis, mark: &Mark, reason: &str) {
     let headline = label(format!("{}: {}", mark.name(), lines[0]));
     let title = label(format!("{}: {}", mark.name(), sanitize(reason)));
 
-    let number = FilterValue::Int(mark.number().into());
+    let number = FilterValue::Int(mark.number.into());
     let item = packet.root().add(filter, ByteRange::WHOLE_PDU, number);
     item.set_label(|out| out.push_str(&title));
     let subtree = item.generated().subtree(filter);
@@ -91,8 +91,8 @@ fn paint_mark(packet: &Packet, analysis: &Analysis, mark: &Mark, reason: &str) {
             .add(generated::DIAGNOSIS, ByteRange::WHOLE_PDU, line)
             .generated();
     }
-    if severity_of_rule(&mark.entry.rule, packet.frame, analysis, registry) < Some(expert.severity()) {
-        let row = registry.mark_rows[mark.kind as usize].get(mark.number() as usize - 1);
+    if severity_of_rule(&mark.rule, packet.frame, analysis, registry) < Some(expert.severity()) {
+        let row = registry.mark_rows[mark.kind as usize].get(mark.number as usize - 1);
         let expert = row.map_or(expert, |row| row.relabel(&headline, expert.severity()));
         item.add_expert(expert, |out| out.push_str(&headline));
     }

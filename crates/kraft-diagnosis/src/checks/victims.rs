@@ -1,12 +1,13 @@
-//! A consumer stalls if it cannot reach its broker, or waits for an open transaction. The checks for stalls only see the
+//! A consumer stalls if it cannot reach its broker, gets errors for its partition, or waits for an open transaction. The checks for stalls only see the
 //! consumer, so their texts and remedies point to its application. This file takes that back for such a victim.
 //!
 //! This needs an episode of the fault. A consumer that merely waits for a late response has none, so the checks themselves
 //! rule that out, with `State::awaited_by`.
 
 use foldhash::HashMap;
+use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_state::State;
-use kraft_state::facts::ClientKey;
+use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::MIN_OUTAGE_TIME;
 
 use super::delivery::reader::FETCH_STALLED;
@@ -15,12 +16,13 @@ use super::delivery::stuck::{COMMITS_STOPPED, CONSUMER_BLOCKED, GROUP_STUCK, PAR
 use super::delivery::transactions::TRANSACTION_OPEN;
 use super::group::idle::MEMBER_IDLE;
 use super::words::consumer;
+use crate::component::Component;
 use crate::episode::Episode;
 use crate::finalizer::Finalizer;
 use crate::open_episode::FailureSink;
 use crate::rule::{Blame, Rule};
 use crate::say;
-use crate::sentence::{Extent, Sentence};
+use crate::sentence::{Argument, Extent, Sentence};
 
 /// The symptoms that blame a consumer.
 static STALLS: [&Rule; 6] = [
@@ -37,8 +39,9 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     let mut faults: HashMap<_, Vec<_>> = HashMap::default();
     for fault in out.engine().episodes() {
         let symptom = fault.failure.symptom;
-        let blocks = (symptom.blame == Blame::Outage || *symptom == TRANSACTION_OPEN) && !fault.failure.is_excused();
-        if let (Some(client), true) = (fault.client(), blocks) {
+        let blocks =
+            symptom.blame == Blame::Outage || *symptom == TRANSACTION_OPEN || fault.failure.attributes.error.is_some();
+        if let (Some(client), true) = (fault.client(), blocks && !fault.failure.is_excused()) {
             faults.entry(client.host).or_default().push(fault.clone());
         }
     }
@@ -85,10 +88,26 @@ fn describe_fault(fault: &Episode, stall: &Episode, client: ClientKey, state: &S
     if !is_concurrent || !overlaps || length * 2 < stalled.length() {
         return None;
     }
-    if *fault.failure.symptom == TRANSACTION_OPEN {
-        let [blocked, target] = [fault, stall].map(|episode| episode.failure.attributes.with(episode.component).target);
-        let target = target.filter(|target| blocked == Some(*target) && fault.client() == Some(client))?;
-        return Some(say!("an open transaction blocked {target}", target));
+    let error = fault.failure.attributes.error;
+    if *fault.failure.symptom == TRANSACTION_OPEN || error.is_some() {
+        let [blocked, stalled] =
+            [fault, stall].map(|episode| episode.failure.attributes.with(episode.component).target);
+        let target = blocked?;
+        let is_same = stalled.is_none_or(|own| own == target || TopicPartition::topic(own.topic) == target);
+        if !is_same
+            || fault.client() != Some(client)
+            || fault.component == Component::Client(client, Some(PRODUCE_REQUEST.key))
+        {
+            return None;
+        }
+        return Some(match error {
+            Some(code) => say!(
+                "its requests for {target} got {error}",
+                target,
+                error = Argument::Error(code)
+            ),
+            None => say!("an open transaction blocked {target}", target),
+        });
     }
     let server = fault.server()?;
     let mut connections = state.connections_of(client);

@@ -1,7 +1,5 @@
 //! Parts of sentences that several subjects use.
 
-use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::schema::messages::{ALTER_CONFIGS_REQUEST, INCREMENTAL_ALTER_CONFIGS_REQUEST};
 use kraft_protocol::schema::values::{ACL_OPERATIONS, CONFIG_RESOURCES, PERMISSION_TYPES, RESOURCE_TYPES, enum_name};
 use kraft_protocol::util::{Name, NameKind};
 use kraft_state::facts::{Acl, BrokerList, ChangeSubject, ClientKey, ConfigKey, ResponseError};
@@ -79,19 +77,10 @@ pub(crate) fn topic(topic: Option<Name>) -> Sentence {
     topic.map_or(say!("its topic"), |topic| say!("topic {topic}", topic))
 }
 
-/// The server's message for an error.
-///
-/// When Kafka rejects a config, its message repeats the value. That may be a password, so only the end is shown:
-/// `segment.bytes: Not a number of type INT`.
-pub(crate) fn error_message<'a>(key: i16, rejection: &ResponseError<'a>) -> Option<&'a [u8]> {
-    const CHANGE_CONFIGS: [i16; 2] = [ALTER_CONFIGS_REQUEST.key, INCREMENTAL_ALTER_CONFIGS_REQUEST.key];
-    const BEHIND_VALUE: &str = " for configuration ";
+/// The server's message for an error, without its full stop. The decoder has hidden it if it repeats a secret from the
+/// request, as it does when Kafka rejects a password.
+pub(crate) fn error_message<'a>(rejection: &ResponseError<'a>) -> Option<&'a [u8]> {
     let said = std::str::from_utf8(rejection.message?).ok()?;
-    let said = if CHANGE_CONFIGS.contains(&key) || rejection.code == code("INVALID_CONFIG") {
-        said.rsplit_once(BEHIND_VALUE)?.1
-    } else {
-        said
-    };
     Some(said.trim_end_matches('.').as_bytes()).filter(|said| !said.is_empty())
 }
 

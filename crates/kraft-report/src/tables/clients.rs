@@ -233,6 +233,15 @@ struct ClientRow {
     throttled: TimeDelta,
 }
 
+/// The outcome of the last Produce or Fetch requests of a client. Returns `None` if the capture has none.
+fn last_outcome(client: ClientKey, state: &State) -> Option<&'static str> {
+    if state.unanswered_produce(client).is_some() {
+        return Some("no response");
+    }
+    let has_error = state.clients.get(client)?.has_transfer_error?;
+    Some(if has_error { "error" } else { "ok" })
+}
+
 impl Row for ClientRow {
     const NAME: &'static str = "clients";
     const TITLE: &'static str = "Clients";
@@ -249,6 +258,7 @@ impl Row for ClientRow {
         text("User", ClientRow::write_users),
         integer("Requests", |row, _| to_integer(row.requests)),
         integer("Errors", |row, _| to_integer(row.errors?)),
+        word("Last outcome", |row, state| last_outcome(row.client, state)),
         integer("Bytes", |row, _| Some(row.bytes_sent + row.bytes_received)),
         integer("Bytes sent", |row, _| Some(row.bytes_sent)),
         observed("Bytes received", |row| Some(row.bytes_received)),

@@ -4,7 +4,7 @@ use std::fmt::{self, Display, Write};
 use std::io;
 
 use anstyle::AnsiColor::{Green, Red};
-use kraft_diagnosis::{Certainty, EntryState};
+use kraft_diagnosis::{Certainty, EntryState, error_name};
 use kraft_protocol::util::Timestamp;
 
 use super::lines::{FAINT, INDENT, Lines, NORMAL, Style, TimeFormat, with_full_stop};
@@ -17,6 +17,7 @@ use crate::updates::ProblemUpdate;
 pub(crate) enum Label {
     Seen,
     LikelyCause,
+    Errors,
     Affected,
     When,
     Fix,
@@ -30,6 +31,7 @@ impl Label {
         match self {
             Label::Seen => "Seen",
             Label::LikelyCause => "Likely cause",
+            Label::Errors => "Errors",
             Label::Affected => "Affected",
             Label::When => "When",
             Label::Fix => "Fix",
@@ -92,7 +94,8 @@ impl Entry {
         line
     }
 
-    /// The observation or the cause, whichever is not the title, and those who are affected.
+    /// The observation or the cause, whichever is not the title, the error codes that neither these nor the fix name, and
+    /// those who are affected.
     fn explanation(&self) -> Vec<LabeledLine> {
         let mut lines = Vec::new();
         match &self.cause {
@@ -101,6 +104,12 @@ impl Entry {
             }
             Some(cause) => lines.push((Label::LikelyCause, with_full_stop(&cause.statement))),
             None => {}
+        }
+        let told = format!("{} {} {}", self.text, self.headline(), self.remedy);
+        let untold = self.errors.iter().filter(|code| !told.contains(error_name(**code)));
+        let errors = Vec::from_iter(untold.map(|code| format!("{} ({code})", error_name(*code))));
+        if !errors.is_empty() {
+            lines.push((Label::Errors, errors.join(", ")));
         }
         if !self.affected.is_empty() {
             lines.push((Label::Affected, self.affected.to_string()));

@@ -270,7 +270,7 @@ impl Report {
             }
         }
         if parts.is_empty() {
-            return "No producer, consumer, broker or quorum was seen working, so nothing is known about them."
+            return "No producer, consumer, broker or quorum was last seen working, so their health is unknown."
                 .to_owned();
         }
         format!("Seen working: {}.", parts.join(", "))

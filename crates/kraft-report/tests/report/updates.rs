@@ -155,6 +155,7 @@ fn updates_show_when_an_incident_opens_and_closes() {
         update.problem.state = state;
         update.problem.text = "It fails".to_owned().into();
         update.problem.cause = None;
+        update.problem.errors.clear();
         update.problem.remedy = "Mend it".to_owned().into();
         written(|out| update.write_text(Style::PLAIN, out))
     };

@@ -17,6 +17,7 @@ use crate::connection::parties::ClientRole;
 use crate::connection::usage::Activity;
 use crate::facts::{BrokerList, ClientKey, Library, MemberId, MemberTimeouts};
 use crate::occurrences::{Occurrences, UsualDelay};
+use crate::thresholds::LATE_RESPONSE;
 
 /// The maximum number of clients that are stored, and of transactional ids.
 const MAX_CLIENTS: usize = 100_000;
@@ -61,6 +62,10 @@ pub struct Client {
     pub controller_contact: Option<Box<(Endpoint, Occurrences<PduRef>)>>,
     /// The Fetch responses to the client.
     pub fetches: Option<FetchHistory>,
+    /// The last Produce request.
+    pub(crate) last_produce: Option<PduRef>,
+    /// Whether the last response to a Produce or Fetch request had an error. `None` without such a response.
+    pub has_transfer_error: Option<bool>,
     /// The last PDU that ended a transaction of the client: an EndTxn request or an InitProducerId response.
     pub(crate) transaction_end: PduId,
     /// For a broker: the last request that it forwarded to a controller, if that was rejected.
@@ -387,6 +392,24 @@ impl State {
         ids.iter()
             .map(|id| self.connection(*id))
             .filter(|connection| !connection.is_copy())
+    }
+
+    /// A connection of a client that has ended with unanswered Produce requests, and the first of them. Returns `None` if
+    /// the client has gone on producing, or if the capture may lack the responses.
+    pub fn unanswered_produce(&self, key: ClientKey) -> Option<(&Connection, PduRef)> {
+        let last = self.clients.get(key)?.last_produce?;
+        self.connections_of(key).find_map(|connection| {
+            let mut pending = connection.exchanges.iter();
+            let exchange = pending.find(|exchange| exchange.fact.info.produce().is_some())?;
+            // Requests to other brokers may follow until the client notices the end, and so may those on this connection.
+            let is_concurrent =
+                connection.transport.closing?.frame > last.frame && last.time - exchange.sent_at < LATE_RESPONSE;
+            let is_last = is_concurrent || connection.exchanges.requests().any(|id| id == last.pdu);
+            if !is_last || !connection.is_complete() {
+                return None;
+            }
+            Some((connection, self.capture.pdus.pdu_ref(exchange.request)?))
+        })
     }
 
     /// The client ids that several hosts use.

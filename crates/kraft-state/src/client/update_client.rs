@@ -51,9 +51,11 @@ pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
 
 /// Applies a Metadata response: the addresses of the brokers, the cluster id, the ISRs, and the errors of topics.
 pub(crate) fn on_metadata_response(facts: &Facts, response: MetadataResponse, state: &mut State) {
+    let mut addresses = Vec::new();
     for broker in metadata::brokers(response) {
-        record_advertised(&broker, facts, state);
+        addresses.extend(record_advertised(&broker, facts, state));
     }
+    state.endpoints.advertised.record_listing(&addresses, facts.id);
     // `Some(true) > Some(false) > None`, so once a response has shown a rack, later responses do not reset the flag.
     let view = state.cluster_view_mut(facts.connection);
     view.has_racks = view.has_racks.max(metadata::has_racks(response));
@@ -66,13 +68,14 @@ pub(crate) fn on_metadata_response(facts: &Facts, response: MetadataResponse, st
     update_failing_topics(facts, response, state);
 }
 
-/// Records the address of a broker in a response.
-fn record_advertised(broker: &BrokerAddress, facts: &Facts, state: &mut State) {
+/// Records the address of a broker in a response, and returns it. Returns `None` if the name table is full.
+fn record_advertised(broker: &BrokerAddress, facts: &Facts, state: &mut State) -> Option<Endpoint> {
+    let port = broker.port;
     let advertised = &mut state.endpoints.advertised;
-    if let Some(host) = advertised.record(broker.id, broker.host, broker.port, facts.pdu_ref(), &state.names) {
-        state.relate_hosts([Endpoint::host_only(host), facts.server]);
-        state.host_facts_mut(host).has_advertised = true;
-    }
+    let host = advertised.record(broker.id, broker.host, port, facts.pdu_ref(), &state.names)?;
+    state.relate_hosts([Endpoint::host_only(host), facts.server]);
+    state.host_facts_mut(host).has_advertised = true;
+    Some(Endpoint { host, port })
 }
 
 /// Counts a response that tells a client where the brokers are.

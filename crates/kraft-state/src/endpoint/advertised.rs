@@ -4,7 +4,7 @@ use std::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
 use kraft_net::without_search_domains;
-use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameKind, NameTable, PduRef, is_loopback};
+use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameKind, NameTable, PduId, PduRef, is_loopback};
 
 use crate::occurrences::Occurrences;
 
@@ -23,6 +23,9 @@ pub struct AdvertisedListeners {
     ports: Cache<u16, (), { 1 << 16 }>,
     /// For the hash of each advertised host name, the first address with it.
     by_host_name: BoundedMap<u64, Endpoint, MAX_ADDRESSES>,
+    /// For each address in a Metadata response, a response that stands for the brokers that were listed with it: the one
+    /// that it got first, and the current one. An address gets the earliest one of those beside which it is listed.
+    listings: BoundedMap<Endpoint, [PduId; 2], MAX_ADDRESSES>,
 }
 
 /// The broker that advertises the address of a server.
@@ -102,6 +105,24 @@ impl AdvertisedListeners {
         Some(host)
     }
 
+    /// Records that a Metadata `response` lists these addresses, which are therefore brokers of one cluster.
+    pub(crate) fn record_listing(&mut self, addresses: &[Endpoint], response: PduId) {
+        let known = addresses.iter().filter_map(|address| self.listings.get(address));
+        let earliest = known.map(|[_, current]| *current).min().unwrap_or(response);
+        for address in addresses {
+            let [_, current] = self.listings.get_or_insert_with(*address, || [earliest; 2]);
+            *current = earliest;
+        }
+    }
+
+    /// Whether Metadata responses have listed both addresses, but neither together nor beside the same broker.
+    pub(crate) fn are_listed_apart(&self, one: Endpoint, other: Endpoint) -> bool {
+        match (self.listings.get(&one), self.listings.get(&other)) {
+            (Some(one), Some(other)) => !one.iter().any(|listing| other.contains(listing)),
+            _ => false,
+        }
+    }
+
     /// Finds the broker that advertises, or may advertise, the address of `server`. Returns `None` if no broker can.
     pub(super) fn find(&self, server: Endpoint, names: &NameTable) -> Option<AdvertisedBroker> {
         if let Some((broker, _)) = self.brokers.get(&server) {
@@ -143,7 +164,7 @@ pub(super) fn hash_host_name(name: &[u8]) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use kraft_protocol::util::{PduId, Timestamp};
+    use kraft_protocol::util::Timestamp;
 
     use super::*;
 

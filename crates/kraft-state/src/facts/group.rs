@@ -12,9 +12,9 @@ use kraft_protocol::schema::{self, MessageSpec, error_codes};
 use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, Timestamp};
 use kraft_protocol::views::{
     AnyMessage, Body, ConsumerGroupHeartbeatRequest, ConsumerProtocolAssignment, ConsumerProtocolSubscription,
-    GroupDescriptions, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, OffsetCommitResponse,
-    PartitionAssignment, StreamsGroupHeartbeatResponse, SyncGroupRequest, View, consumer_group_describe_response,
-    group_descriptions,
+    GroupDescriptions, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, OffsetCommitRequest,
+    OffsetCommitResponse, PartitionAssignment, StreamsGroupHeartbeatResponse, SyncGroupRequest, View,
+    consumer_group_describe_response, group_descriptions,
 };
 use smallvec::SmallVec;
 
@@ -262,6 +262,13 @@ impl<'a> GroupRequest<'a> {
     pub(crate) fn owns_partitions(&self) -> bool {
         let subscription = self.view.find_nested::<ConsumerProtocolSubscription>();
         subscription.is_some_and(|subscription| subscription.owned_partitions().next().is_some())
+    }
+
+    /// Whether this is the commit of a consumer that uses `assign()`, and so is no member. It has the epoch -1, but with the
+    /// consumer protocol, librdkafka sends a member id all the same.
+    pub(crate) fn is_standalone_commit(&self) -> bool {
+        let commit = self.view.cast::<OffsetCommitRequest>();
+        commit.and_then(|commit| commit.generation_id_or_member_epoch()) == Some(-1)
     }
 
     /// Whether a static member leaves with the member epoch -2, which keeps its partitions for its return (KIP-848).

@@ -73,7 +73,6 @@ impl ConsumerGroup {
         self.coordinator = Coordinator::Moved(now);
         self.members = GroupMembers::default();
         self.rebalance = None;
-        self.rejected_join = None;
         self.assignment = None;
         let targets: Vec<_> = self.partitions.all().iter().map(|(target, _)| target).collect();
         for target in targets {

@@ -999,8 +999,6 @@ pub struct ConsumerGroup {
     pub rebalance: Option<ClientOccurrences>,
     /// Whether the coordinator has accepted a JoinGroup request since `rebalance` began.
     pub has_completed_join: bool,
-    /// The last client whose JoinGroup request was rejected, and the error code, until that client is accepted.
-    pub rejected_join: Option<(ClientKey, i64)>,
     /// The last assignment of the group leader, if it was captured.
     pub assignment: Option<Box<Assignment>>,
     /// The topics that members have subscribed to since the last rebalance began.

@@ -20,9 +20,8 @@ use crate::facts::{
 };
 use crate::timeline::changes::{Change, GroupChange};
 
-/// The error codes that show that the server is the group's coordinator. In a JoinGroup response, they do not count as
-/// a rejected join, because the rebalance goes on.
-const SERVING_CODES: [i64; 4] = [
+/// The error codes that show that the server is the group's coordinator, and with which a rebalance goes on.
+pub const SERVING_CODES: [i64; 4] = [
     code("NONE"),
     code("MEMBER_ID_REQUIRED"),
     code("REBALANCE_IN_PROGRESS"),
@@ -127,8 +126,8 @@ fn on_join_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mu
 /// Applies a request that neither joins nor leaves: a heartbeat, a commit or a SyncGroup request.
 fn on_member_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequest, state: &mut State) {
     let group = state.groups.entry(pending.group);
-    // The member may have joined before the capture began. A consumer without a member id only commits offsets.
-    if let Some(id) = pending.member {
+    // The member may have joined before the capture began.
+    if let (Some(id), false) = (pending.member, request.is_standalone_commit()) {
         group.members.record(id, new_member(pending, facts));
     }
 
@@ -220,14 +219,6 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
     let (error, _) = response.error;
     if SERVING_CODES.contains(&error) {
         state.groups.entry(request.group).coordinator = Coordinator::At(facts.server);
-    }
-    if facts.kind.id == JOIN_GROUP_RESPONSE.id {
-        let rejected = &mut state.groups.entry(request.group).rejected_join;
-        if SERVING_CODES.contains(&error) {
-            rejected.take_if(|(client, _)| *client == facts.client);
-        } else {
-            *rejected = Some((facts.client, error));
-        }
     }
     if error == 0 {
         let assigned = response.assigned_partitions(&state.names);

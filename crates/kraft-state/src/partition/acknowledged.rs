@@ -97,16 +97,10 @@ fn is_same_log(target: TopicPartition, earlier: LastAppend, later: LastAppend, s
     are_peers && is_same_topic && (have_registered || !are_listed_apart(servers, state))
 }
 
-/// Whether two servers are advertised, but were not seen in one response, as the brokers of one cluster are.
+/// Whether two servers are advertised, but not as the brokers of one cluster.
 fn are_listed_apart(servers: [Endpoint; 2], state: &State) -> bool {
-    let listings = servers.map(|server| {
-        state
-            .endpoints
-            .advertised
-            .responses(state.advertiser_of(server)?.address)
-    });
-    let [Some(one), Some(other)] = listings else {
+    let [Some(one), Some(other)] = servers.map(|server| state.advertiser_of(server)) else {
         return false;
     };
-    one.first != other.first && one.last != other.last
+    state.endpoints.advertised.are_listed_apart(one.address, other.address)
 }

@@ -1,4 +1,4 @@
-//! Records are written twice, dropped after an error, or deleted before anybody could read them.
+//! Records are written twice, dropped after an error, never acknowledged, or deleted before anybody could read them.
 
 use foldhash::HashMap;
 use kraft_protocol::bytes::Severity;
@@ -43,6 +43,9 @@ rules! {
     /// beyond records that were produced during the capture. This may be intended with a short retention or
     /// DeleteRecords.
     note RECORDS_MISSED = "records_missed", "Records were deleted before a consumer started", severity(Severity::Note);
+    /// Fires when a connection ends while Produce requests have no response, and the capture has no later Produce request
+    /// from that client. The producer may have been stopped on purpose, or may use a broker outside the capture.
+    note PRODUCE_UNANSWERED = "produce_unanswered", "Connection ended with unanswered Produce requests, and none followed";
 }
 
 /// The errors of a leader that has lost track of a producer's batches.
@@ -86,8 +89,13 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Adds the records that were dropped or deleted.
+/// Adds the records that were dropped, deleted or never acknowledged.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+    for client in state.client_keys() {
+        if let Some(failure) = unanswered(client, state) {
+            out.absence(Component::Client(client, Some(PRODUCE_REQUEST.key)), failure);
+        }
+    }
     for (key, account) in state.partitions.producer_accounts.iter() {
         check_dropped(key, account, out);
     }
@@ -95,6 +103,19 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for (key @ (_, target), produced) in state.partitions.produced.iter() {
         check_retention(key, produced, starts.get(&target).copied(), out);
     }
+}
+
+/// The failure of a producer whose last requests got no response.
+fn unanswered(client: ClientKey, state: &State) -> Option<Failure> {
+    let (connection, request) = state.unanswered_produce(client)?;
+    let text = say!(
+        "{who} had unanswered Produce requests when its connection to {server} ended, and the capture has no Produce request from it since then",
+        who = the_client(client),
+        server = connection.server()?
+    );
+    let remedy = "Check its log to see whether it is still running, and what has become of these records";
+    let failure = Failure::new(&PRODUCE_UNANSWERED, state.last_frame_of(connection)?).since(request);
+    Some(failure.saying(text, remedy).proven())
 }
 
 /// Adds the records that were rejected for good, if their producer has gone on with later ones.

@@ -45,9 +45,10 @@ rules! {
     /// assignment, error or redirect, while it goes on sending Fetch requests. A partition that is paused on purpose
     /// looks the same.
     problem PARTITION_NOT_FETCHED = "partition_not_fetched", "Consumer owns a partition but does not fetch it", state;
-    /// Fires when a consumer stalls, and for most of that time its host had an outage at one of its brokers, or an open
-    /// transaction blocked its partition. It takes the place of `group_stuck`, `commits_stopped` and similar rules.
-    warning CONSUMER_BLOCKED = "consumer_blocked", "Consumer is stalled during an outage or an open transaction", state, consequence;
+    /// Fires when a consumer stalls, and for most of that time its host had an outage at one of its brokers, its requests
+    /// for the partition got errors, or an open transaction blocked the partition. It takes the place of `group_stuck`,
+    /// `commits_stopped` and similar rules.
+    warning CONSUMER_BLOCKED = "consumer_blocked", "Consumer is stalled during an outage, errors or an open transaction", state, consequence;
     /// Fires when a group successfully commits a lower offset for a partition than in its previous commit at the same
     /// coordinator. A deliberate offset reset, or a seek to reprocess records, looks the same.
     problem OFFSET_REWIND = "offset_rewind", "Group's committed offset moves backward";

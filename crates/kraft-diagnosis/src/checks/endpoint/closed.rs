@@ -12,11 +12,12 @@ use kraft_state::{Connection, Occurrences, State, is_workload_api};
 
 use super::churn;
 use super::encrypted::{self, server_name};
-use super::step::{Ending, FailedStep, REJECTED_OUTCOME, Step};
+use super::step::{Ending, FailedStep, Step};
 use super::waiting::{is_closed_after_records, request_of_client};
 use crate::checks::context::EventContext;
 use crate::checks::request::sasl::SASL_FAILED;
 use crate::checks::words::the_client;
+use crate::episode::REJECTED_OUTCOME;
 use crate::{
     Argument, Circumstance, Component, Detail, Engine, Episode, Extent, Failure, FailureSink, Finalizer, Finding,
     JoinStep, LIKELY, Persistence, Recorder, api_name, rules, say,

@@ -9,10 +9,11 @@ use kraft_state::{Occurrences, SaslTurn, State, is_workload_api};
 
 use super::step::{
     CANNOT_CONNECT, Ending, FOREIGN_RESPONSE, FailedStep, HANDSHAKE_FAILED, HANDSHAKE_INCOMPLETE, NO_FIRST_RESPONSE,
-    REJECTED_OUTCOME, Step, is_at_client_hello,
+    Step, is_at_client_hello,
 };
 use super::{addresses, closed, connect, encrypted, foreign, step, tls, unanswered};
 use crate::checks::context::{EventContext, NetworkEvent};
+use crate::episode::REJECTED_OUTCOME;
 use crate::{
     Component, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, any_of,
 };

@@ -5,6 +5,7 @@ use kraft_protocol::util::{Endpoint, FrameRef, Name, NameTable};
 use kraft_state::{LookupSeries, Occurrences};
 
 use crate::checks::words::NO_RESPONSE_OUTCOME;
+use crate::episode::REJECTED_OUTCOME;
 use crate::{Argument, Component, Extent, Failure, Finalizer, JoinStep, Rule, Sentence, api_name, rules, say};
 
 rules! {
@@ -40,8 +41,6 @@ rules! {
 
 /// The outcome of a SYN that gets a reset.
 pub(super) const REFUSED_OUTCOME: &str = "refused";
-/// The outcome of a connection that fails because of its client's settings. Other clients on its host may succeed.
-pub(super) const REJECTED_OUTCOME: &str = "rejected";
 
 /// A step of a client, or of a broker on its way to a controller. They come in this order, and some may be left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,18 +1,18 @@
 //! A rebalance takes long, does not end, or keeps coming back.
 
 use kraft_net::Exchange;
-use kraft_protocol::schema::messages::JOIN_GROUP_REQUEST;
+use kraft_protocol::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_REQUEST};
 use kraft_protocol::util::Name;
 use kraft_state::thresholds::{
     EPISODE_GAP, MANY_REPEATS, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, REPEATED, STALE,
 };
-use kraft_state::{ClientOccurrences, ConsumerGroup, GroupMember, State};
+use kraft_state::{ClientOccurrences, ConsumerGroup, GroupMember, SERVING_CODES, State};
 
 use crate::checks::context::Context;
 use crate::checks::words::member_of;
 use crate::{
-    Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder, Repeat,
-    any_of, rules, say,
+    Argument, Circumstance, Component, Detail, Engine, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder,
+    Repeat, any_of, api_name, rules, say,
 };
 
 rules! {
@@ -21,9 +21,9 @@ rules! {
     /// a busy member, for up to its `max.poll.interval.ms`.
     problem REBALANCE_STUCK = "rebalance_stuck", "Group does not finish its rebalance", state;
     /// Fires when a group's rebalance has lasted for a sustained period and is unfinished at the end of the capture,
-    /// and the joining client's last JoinGroup response has an error other than MEMBER_ID_REQUIRED,
+    /// and the joining client's last JoinGroup or SyncGroup response has an error other than MEMBER_ID_REQUIRED,
     /// REBALANCE_IN_PROGRESS or UNKNOWN_MEMBER_ID.
-    problem JOIN_REJECTED = "join_rejected", "Member's last JoinGroup request has failed", state;
+    problem JOIN_REJECTED = "join_rejected", "Member's last JoinGroup or SyncGroup request has failed", state;
     /// Fires when a group rebalances many times in close succession over a sustained period, not counting rebalances in
     /// which the capture shows only first joins. A rolling deployment of its consumers can look the same.
     problem REBALANCE_STORM = "rebalance_storm", "Group keeps rebalancing", state, consequence;
@@ -114,17 +114,13 @@ pub(super) fn follow_storm(name: Name, group: &ConsumerGroup, state: &State, out
 /// Adds the groups whose rebalance does not end, or that keep rebalancing.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for (name, group) in state.groups.current() {
-        let stuck = stuck_rebalance(name, group, state);
-        if let Some(mut open) = stuck.and_then(|failure| out.absence(Component::Group(name), failure)) {
-            if let (Some(client), Some(code)) = (
-                open.episode.failure.attributes.client,
-                open.episode.failure.attributes.error,
-            ) {
-                let joins = Component::Client(client, Some(JOIN_GROUP_REQUEST.key));
-                open.inherit(joins, Detail::Key(name), |cause| {
-                    cause.origin.attributes.error == Some(code)
-                });
-            }
+        let rejection = last_rejection(name, group, out.engine());
+        let stuck = stuck_rebalance(name, group, rejection, state);
+        let open = stuck.and_then(|failure| out.absence(Component::Group(name), failure));
+        if let (Some(mut open), Some(Rejection { requests, code, .. })) = (open, rejection) {
+            open.inherit(requests, Detail::Key(name), |cause| {
+                cause.origin.attributes.error == Some(code)
+            });
         }
         if let Some(failure) = rebalance_storm(name, group, state) {
             out.stall(Component::Group(name), failure);
@@ -132,8 +128,32 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     }
 }
 
+/// An error response that keeps a client out of its group.
+#[derive(Clone, Copy)]
+struct Rejection {
+    /// The requests of the client with the API key `api`.
+    requests: Component,
+    api: i16,
+    code: i64,
+}
+
+/// An error in the current rebalance that no success of the same API has followed. JoinGroup comes before SyncGroup.
+fn last_rejection(name: Name, group: &ConsumerGroup, engine: &Engine) -> Option<Rejection> {
+    let ClientOccurrences { occurrences, client } = group.rebalance?;
+    [JOIN_GROUP_REQUEST.key, SYNC_GROUP_REQUEST.key]
+        .into_iter()
+        .find_map(|api| {
+            let requests = Component::Client(client, Some(api));
+            let episodes = engine.open_episodes(requests, Detail::Key(name)).iter();
+            let last = &episodes.max_by_key(|episode| episode.failure.last.at.frame)?.failure;
+            let code = last.attributes.error?;
+            let is_rejected = last.last.at.frame >= occurrences.first.frame && !SERVING_CODES.contains(&code);
+            is_rejected.then_some(Rejection { requests, api, code })
+        })
+}
+
 /// The failure of a rebalance that has not ended, or for a client that does not get into the group in the first place.
-fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<Failure> {
+fn stuck_rebalance(name: Name, group: &ConsumerGroup, rejection: Option<Rejection>, state: &State) -> Option<Failure> {
     let ClientOccurrences { occurrences, client } = group.rebalance?;
     if !state
         .connections_of(client)
@@ -148,9 +168,10 @@ fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
                 .next_expected()
                 .is_some_and(Exchange::waits_for_group)
     });
-    let failure = if let Some((_, code)) = group.rejected_join.filter(|(rejected, _)| *rejected == client) {
+    let failure = if let Some(Rejection { api, code, .. }) = rejection {
         let text = say!(
-            "{who} cannot join group {group}: its last JoinGroup request got {error}",
+            "{who} cannot join group {group}: its last {api} request got {error}",
+            api = api_name(api),
             who = member_of(name, client, state),
             group = name,
             error = Argument::Error(code)

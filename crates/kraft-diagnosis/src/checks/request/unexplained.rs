@@ -59,15 +59,18 @@ pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Finalizer) 
             (episode.component, episode.failure.attributes.error)
         {
             let error = Argument::Error(code);
-            let (errors, last) = if episode.has_mixed_failures {
-                (say!("different errors"), Some(say!(", most recently {error}", error)))
+            let (error, last) = if episode.has_mixed_failures {
+                (
+                    say!("different errors").into(),
+                    Some(say!(", most recently {error}", error)),
+                )
             } else {
-                (say!("{error}", error), None)
+                (error, None)
             };
             let text = say!(
-                "{who} got {errors} in the {api} response{about} ({often}){last}",
+                "{who} got {error} in the {api} response{about} ({often}){last}",
                 who = sender(client, state),
-                errors,
+                error,
                 last,
                 api = api_name(api),
                 about = episode
@@ -105,12 +108,7 @@ pub(super) fn describe(context: &Context, error: &ResponseError, episode: &OpenE
         finding.once_per((error.code, names_server.then_some(facts.server)))
     } else {
         // The broker that forwards a request gets the same response as the administrator.
-        finding.once_per((
-            facts.server,
-            error.code,
-            error.name,
-            error_message(facts.kind.key, error),
-        ))
+        finding.once_per((facts.server, error.code, error.name, error_message(error)))
     };
     if !episode.knows(&finding) {
         finding.text = cause(context, error);
@@ -126,8 +124,7 @@ fn known(code: i64) -> &'static ErrorCode {
 /// `Client shop cannot produce to partition orders-0: the partition has no leader`. The server's error message is
 /// preferred to the generic meaning of the error code.
 fn cause(context: &Context, rejection: &ResponseError) -> Sentence {
-    let words = error_message(context.facts.kind.key, rejection);
-    let why = match words {
+    let why = match error_message(rejection) {
         Some(words) => said(context, words).into(),
         None => meaning(context, rejection.code),
     };
@@ -206,8 +203,9 @@ fn advice(api: i16, error: i64, target: Option<TopicPartition>, state: &State) -
         REQUEST_TIMED_OUT if [OFFSET_COMMIT_REQUEST.key, TXN_OFFSET_COMMIT_REQUEST.key].contains(&api) => {
             "The coordinator cannot write to __consumer_offsets in time: check the replicas of that topic"
         }
-        COORDINATOR_NOT_AVAILABLE if api == OFFSET_COMMIT_REQUEST.key => {
-            "Check the followers and the ISR of __consumer_offsets, to which the coordinator writes each commit"
+        COORDINATOR_NOT_AVAILABLE if [OFFSET_COMMIT_REQUEST.key, SYNC_GROUP_REQUEST.key].contains(&api) => {
+            "Check the followers and the ISR of __consumer_offsets, to which the coordinator writes commits and assignments. \
+             That topic needs at least min.insync.replicas replicas in sync"
         }
         REBALANCE_IN_PROGRESS if api == SYNC_GROUP_REQUEST.key => {
             "If no member has joined or left, check that the coordinator can write to __consumer_offsets"

@@ -219,7 +219,7 @@ fn a_later_outage_leaves_the_times_of_an_earlier_one_as_they_are() {
         assert_eq!(earlier.state, kraft_diagnosis::EntryState::Ended);
         [earlier.first_frame, earlier.last_frame]
     };
-    assert_eq!([(60, 0), (180, 1)].map(frames), [[103, 306]; 2]);
+    assert_eq!([(60, 0), (180, 1)].map(frames), [[119, 235]; 2]);
 }
 
 #[test]

@@ -414,10 +414,18 @@ fn problems_from_public_bug_reports_are_named_and_nothing_else() {
             .unwrap_or_else(|| panic!("{name}: {report}"));
         assert_eq!((first_section, &*first.rule), (section, rule), "{name}: {report}");
         assert!(first.to_string().contains(expected_text), "{name}: {report}");
-        assert!(
-            listed_entries(&report)
-                .skip(1)
-                .all(|(other, _)| matches!(other, Resolved | Notes)),
+        // The upgrade of a second feature is rejected, too.
+        let expected: &[&str] = if name == "old-broker-blocks-upgrade" {
+            &["request_failed"]
+        } else {
+            &[]
+        };
+        let others = listed_entries(&report)
+            .skip(1)
+            .filter(|(other, _)| !matches!(other, Resolved | Notes));
+        assert_eq!(
+            Vec::from_iter(others.map(|(_, entry)| entry.rule.as_str())),
+            expected,
             "{name}: {report}"
         );
     }

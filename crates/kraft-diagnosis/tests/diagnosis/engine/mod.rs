@@ -1,6 +1,7 @@
 //! Tests of the engine: the expert log, status and folding.
 
 mod eviction;
+mod hiding;
 mod incidents;
 mod log;
 mod past;

@@ -108,8 +108,8 @@ fn another_cluster_or_resource_does_not_end_a_failure() {
           request_failed, ongoing: Client client-id cannot be a member of group grp: SubscribedTopicRegex `[` is not a valid regular expression: missing closing ]
           request_failed, ongoing: Client client-id cannot complete ConsumerGroupHeartbeat requests: GroupId can't be empty
         config-rejected: Problems
-          request_failed, ongoing: Client adminclient-7 cannot change the configuration of topic bar: a configuration is invalid
-          request_failed, ongoing: Client adminclient-7 cannot change the configuration of topic baz: the broker does not know this topic or partition
+          request_failed, ongoing: Client adminclient-7 cannot change the configuration of topic bar: Unknown topic config name: not.a.real.topic.config
+          request_failed, ongoing: Client adminclient-7 cannot change the configuration of topic baz: The topic 'baz' does not exist
     "#]].assert_eq(&summary(&[
         "isr-beside-other-cluster",
         "rejected-in-sequence",
@@ -122,8 +122,7 @@ fn a_failure_ends_if_nobody_needs_to_repeat_it() {
     expect![[r#"
         voter-replaced: Ok
         route-works-again: Warnings
-          handshake_incomplete, ended: 10.83.140.200 repeated its SYN to 10.83.0.2:9092 after the SYN-ACK 12 times in 26 s, without completing the connection
-          handshake_incomplete, ended: 10.83.131.12 repeated its SYN to 10.83.0.2:9092 after the SYN-ACK 12 times in 16 s, without completing the connection
+          handshake_incomplete, ended: 10.83.140.200 repeated its SYN to 10.83.0.2:9092 after the SYN-ACK repeatedly, without completing the connection
         brokers-move: Ok
     "#]].assert_eq(&summary(&["voter-replaced", "route-works-again", "brokers-move"]));
 }
@@ -325,7 +324,7 @@ fn a_cluster_ends_before_the_next_one_that_has_its_addresses() {
     );
     expect![[r#"
         Problem 1, last seen: No leader, because voters 3001, 3002 are silent.
-          When     15:59:57 to 16:00:04 (7 s)
+          When     15:59:58 to 16:00:04 (6 s)
         Problem 2, last seen: 127.0.0.1:9095 refuses all connections, but a controller uses port 9094.
           When     15:59:46 to 16:00:04 (18 s), 36 times"#]]
     .assert_eq(&lines.join("\n"));

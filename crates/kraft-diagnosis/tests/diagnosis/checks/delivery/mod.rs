@@ -30,6 +30,7 @@ pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("log_truncated", "captures/faults/symptom-unclean-election.pcap"),
     Example::capture("lost_in_unclean_election", "captures/faults/symptom-unclean-election.pcap"),
     Example::capture("never_commits", "captures/faults/symptom-never-commits.pcap"),
+    Example::capture("produce_unanswered", "captures/verdicts/producer-deadlock.pcap.zst"),
     Example::capture("offset_rewind", "captures/faults/commit-backwards.pcap.zst"),
     Example::scenario("offset_standstill", || standstill::stuck_group(5).analysis),
     Example::scenario("offsets_skipped", || reader::fetch_five_then(9).analysis),

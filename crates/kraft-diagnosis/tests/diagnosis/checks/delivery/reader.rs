@@ -62,7 +62,7 @@ fn only_aborted_records_that_are_read_uncommitted_are_reported() {
 fn a_reader_that_gets_no_whole_batch_is_not_seen_working() {
     let text = verbose(&report_of_recording("fetch-no-whole-batch"));
     assert!(
-        text.contains("No producer, consumer, broker or quorum was seen working"),
+        text.contains("No producer, consumer, broker or quorum was last seen working"),
         "{text}"
     );
 }

@@ -38,7 +38,7 @@ fn a_member_that_has_committed_and_disconnected_is_neither_a_warning_nor_seen_wo
         assert_eq!(reported_rules(&scenario), NOTHING);
         let text = report(&scenario).to_string();
         let expected = if is_closed {
-            "No producer, consumer, broker or quorum was seen working"
+            "No producer, consumer, broker or quorum was last seen working"
         } else {
             "Seen working: 1 group, 1 consumer."
         };

@@ -58,19 +58,18 @@ pub(super) const PAIRS: &[Pair] = &[
                BROKER_ID_NOT_REGISTERED (102). Check the id (kafka-cluster.sh list-endpoints)",
     },
     Pair {
-        // The value is not shown, because it may be a password.
         rule: "request_failed",
         triggers: |scenario| {
             alter_topic_config(
                 scenario,
                 "orders",
-                "Invalid value hunter2 for configuration segment.bytes: Not a number of type INT",
+                "Invalid value plenty for configuration segment.bytes: Not a number of type INT",
             );
         },
         does_not_trigger: |scenario| alter_topic_config(scenario, "orders", ""),
         field: "Responses[0].ErrorCode",
         evidence_frame: None,
-        text: "Client admin cannot change the configuration of topic orders: segment.bytes: Not a number of type INT. The error is INVALID_CONFIG (40). Check its name and its value",
+        text: "Client admin cannot change the configuration of topic orders: Invalid value plenty for configuration segment.bytes: Not a number of type INT. The error is INVALID_CONFIG (40). Check its name and its value",
     },
     Pair {
         rule: "request_failed",
