@@ -10,8 +10,8 @@
 //!   The name table is an exception: a shared reference can intern a name and select its cluster.
 //! - **Checks see the state before the message.** Where one message takes many steps, such as a response with metadata
 //!   records, the update lists them as `Transition`s, which are checked afterwards.
-//! - **Nobody reads a message that follows its receiver's close** (`Pdu::is_too_late`). It is no success, delivers no records,
-//!   and shows no current offset. A late Produce response still proves an append.
+//! - **Nobody reads a message that follows its receiver's close** (`Pdu::is_too_late`). It is no success, no error of the client
+//!   and no latency, delivers no records, and shows no current offset. A late Produce response still proves an append.
 
 #![forbid(unsafe_code)]
 

@@ -121,16 +121,6 @@ impl Engine {
             .filter_map(|id| self.log.get(*id))
     }
 
-    /// The causes of the open and past episodes of one detail of a component.
-    pub(crate) fn causes_of(&self, component: Component, detail: Detail) -> Vec<FindingId> {
-        let episodes = self
-            .open
-            .of_detail(component, detail)
-            .iter()
-            .chain(self.past.of_detail(component, detail));
-        episodes.flat_map(|episode| &episode.causes).copied().collect()
-    }
-
     /// The `causes` whose time span overlaps `period`, or is at most `STALE` away from it.
     pub(crate) fn causes_during(&self, causes: &[FindingId], period: Period) -> SmallVec<[FindingId; 2]> {
         let findings = causes.iter().filter_map(|id| self.log.get(*id));

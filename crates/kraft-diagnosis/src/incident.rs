@@ -161,7 +161,10 @@ fn fold<'a>(pieces: Vec<Incident<'a>>, state: &State) -> Vec<Incident<'a>> {
 /// Whether a `culprit` is the kind of fault that can explain a `victim`, given that they share this entity.
 fn can_explain(culprit: &JudgedEpisode, victim: &JudgedEpisode, entity: Entity) -> bool {
     if culprit.is_rejection() && victim.is_rejection() {
-        return matches!(entity, Entity::Partition(_) | Entity::Group(_));
+        // One error response may be both a failed request and damage.
+        let has_same_error = victim.episode.failure.attributes.error == culprit.episode.failure.attributes.error;
+        let is_same_response = has_same_error && victim.described().frames.is_subset_of(&culprit.described().frames);
+        return is_same_response || matches!(entity, Entity::Partition(_) | Entity::Group(_));
     }
     let is_delay = culprit.is_outage() || culprit.episode.failure.symptom.blame == Blame::Consequence;
     // The programs on a host may share a client id. So a rejection says nothing about their other requests, one group says

@@ -33,7 +33,7 @@ pub use protocol::batches::BatchChecker;
 pub use protocol::context::CheckedPdu;
 pub use words::{change_subject, counted};
 
-use kraft_protocol::util::{ConnectionId, PduId};
+use kraft_protocol::util::{ConnectionId, Direction, PduId};
 use kraft_state::{State, Transition};
 
 use crate::checks::giving_up::ClientSuccesses;
@@ -90,15 +90,24 @@ pub fn on_message(context: &Context, engine: &mut Engine) {
     }
     let out = &mut Recorder::new(engine, context.state, context.origin());
     out.ignores_successes = context.facts.is_too_late;
-    // Responses end the episodes of connections, whose expert items are never skipped.
-    endpoint::on_message(context, out);
+    // A response after its client's close still shows what the server has done. But the client never gets it, so it is no
+    // error, damage or latency of that client. The close itself has been judged already.
+    let is_unread = context.facts.is_too_late && context.facts.direction == Direction::Response;
+    if !is_unread {
+        // Responses end the episodes of connections, whose expert items are never skipped.
+        endpoint::on_message(context, out);
+    }
     if !out.engine().depth.checks_messages() {
         return;
     }
-    latency::requests::on_message(context, out);
     protocol::on_message(context, out);
     broker::on_message(context, out);
     quorum::on_message(context, out);
+    delivery::truncation::on_message(context, out);
+    if is_unread {
+        return;
+    }
+    latency::requests::on_message(context, out);
     let timeout = group::on_message(context, out);
     request::on_message(context, timeout, out);
     delivery::on_message(context, out);

@@ -79,7 +79,7 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
     }
 
     /// Evicts and returns the least recently modified entry if inserting `key` would exceed the capacity.
-    pub fn evict_if_full(&mut self, key: &K) -> Option<(K, V)> {
+    fn evict_if_full(&mut self, key: &K) -> Option<(K, V)> {
         if self.has_room_for(key) {
             return None;
         }

@@ -1,12 +1,11 @@
 //! Tests what the default text leaves out.
 
+use expect_test::expect;
 use kraft_report::{Report, Style};
 use kraft_testing::corpus::{all_captures, in_parallel, name, regression_captures};
 use kraft_testing::files::in_repository;
 use kraft_testing::recordings::read_capture;
-use kraft_testing::reports::{report, verbose};
-use kraft_testing::scenario::Scenario;
-use kraft_testing::scenes::progress::{Produce, produce_records};
+use kraft_testing::reports::verbose;
 
 fn count_lines(report: &Report) -> usize {
     let terminal = Style {
@@ -101,25 +100,9 @@ fn related_entries_are_only_counted_without_verbose() {
 
 #[test]
 fn related_damage_is_shown_without_verbose() {
-    const TOO_LARGE: i16 = 10;
-    const NOT_AUTHORIZED: i16 = 29;
-    let mut scenario = Scenario::new();
-    for error in [NOT_AUTHORIZED, TOO_LARGE, 0] {
-        let produce = Produce {
-            timestamp_ms: scenario.time_ms(),
-            error,
-            ..Produce::default()
-        };
-        produce_records(&mut scenario, produce);
-        scenario.pause(1000);
-    }
-    let brief = report(&scenario).to_string();
-    assert_eq!(
-        related_lines(&brief),
-        [
-            "22:13:21, last seen: A batch from shop is too large for topic orders. Client shop had 1 record for orders-0 \
-             rejected with MESSAGE_TOO_LARGE (10), and continued without retrying the batch. Raise max.message.bytes on \
-             the topic, or send smaller batches (batch.size, compression.type)."
-        ]
-    );
+    let capture = read_capture("captures/verdicts/retry-during-outage.pcap.zst");
+    let report = kraft_capture::report_from(&capture[..]).expect("a capture");
+    expect![[r#"
+        15:29:05 to 15:29:35, last seen: Client search-created-api-40 retries without idempotence: its batches for search.created-3 have no producer id, so the broker cannot detect duplicates. Client search-created-api-40 sent 6 records to search.created-3 again although the first attempt may have been appended, so they may be written twice. Enable idempotence (enable.idempotence), and find out why the first attempt was not acknowledged in time.
+        1 not shown. Add -v (tshark: -z kraft,report,verbose)."#]].assert_eq(&related_lines(&report.to_string()).join("\n"));
 }

@@ -23,7 +23,7 @@ pub struct EndSample {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LogEnd {
     /// The high watermark in the last ListOffsets response.
-    pub(crate) listed: Option<EndSample>,
+    pub listed: Option<EndSample>,
     /// The offset after the first record of the last append. The log is at least as long.
     appended: Option<EndSample>,
 }

@@ -51,8 +51,6 @@ pub struct PartitionState {
     pub reader_accounts: ReaderAccounts,
     /// The delivery counts of producers. They are only kept for a report.
     pub producer_accounts: ProducerAccounts,
-    /// The number of producer accounts that were evicted with rejected records, which may have been lost.
-    evicted_rejections: u64,
     /// The end offsets of partitions, according to ListOffsets and Produce responses.
     pub log_ends: LogEnds,
     /// The acknowledged offsets of each partition, from all producers. They are only kept for a report.
@@ -81,7 +79,6 @@ impl PartitionState {
         self.failing_topics.evictions()
             + self.consumed.evictions()
             + self.produced.evictions()
-            + self.evicted_rejections
             + self.truncations.evictions()
             + self.replicas.evicted()
             + self.reader_accounts.evictions()
@@ -288,6 +285,8 @@ pub struct LastFetch {
     fetch_offset: i64,
     /// The offset after the records in the response.
     pub next_offset: i64,
+    /// The log start offset, if the response has it.
+    pub start_offset: Option<i64>,
     /// The offset up to which the consumer may read.
     pub end_offset: i64,
 }
@@ -426,6 +425,7 @@ impl ConsumedPartition {
             response,
             fetch_offset,
             next_offset: fetched.next_offset,
+            start_offset: fetched.log_start_offset,
             end_offset: fetched.end_offset,
         });
     }

@@ -27,13 +27,13 @@ const AFTER_APPEND: [i64; 2] = [code("REQUEST_TIMED_OUT"), code("NOT_ENOUGH_REPL
 
 /// The records of one request for one partition, until they are acknowledged or sent again.
 #[derive(Clone, Debug)]
-pub struct OpenBatch {
+struct OpenBatch {
     request: PduRef,
     connection: ConnectionId,
     /// The number of records that were not sent again.
-    pub records: u32,
+    records: u32,
     /// The timestamps of the records in milliseconds. `None` in message formats 0 and 1.
-    pub timestamps: Option<RangeInclusive<i64>>,
+    timestamps: Option<RangeInclusive<i64>>,
     outcome: Outcome,
     /// What another broker had acknowledged when the records were sent. They must get a higher offset.
     before: Option<Box<AcknowledgedOffsets>>,
@@ -49,7 +49,7 @@ enum Outcome {
     /// The broker has acknowledged the records, but so late that the producer may have given up.
     Acknowledged,
     /// The response has this error code.
-    Failed(i64, PduRef),
+    Failed(i64),
 }
 
 /// The numbers of records that a producer has sent to one partition.
@@ -62,8 +62,6 @@ pub struct ProducerAccount {
     pub acknowledged: Option<u64>,
     /// The records in responses with an error. `None` like `acknowledged`.
     pub failed: Option<u64>,
-    /// The request of the last acknowledged records.
-    pub last_acknowledged: Option<PduId>,
     /// The latest request whose records were sent again although they had not been rejected.
     last_given_up: Option<PduId>,
     /// The records that may be in the log twice.
@@ -71,7 +69,7 @@ pub struct ProducerAccount {
     /// The highest producer id and sequence number so far. A batch that does not exceed them may be a retry.
     last_sequence: Option<(i64, i32)>,
     /// The batches that may be sent again, oldest first.
-    pub open: VecDeque<OpenBatch>,
+    open: VecDeque<OpenBatch>,
 }
 
 /// The accounts of all producers. After an eviction, an account may lack its beginning.
@@ -95,7 +93,6 @@ impl ProducerAccount {
             sent: 0,
             acknowledged: Some(0),
             failed: Some(0),
-            last_acknowledged: None,
             last_given_up: None,
             duplicated: 0,
             last_sequence: None,
@@ -108,7 +105,6 @@ impl ProducerAccount {
         self.sent += other.sent;
         self.acknowledged = sum(self.acknowledged, other.acknowledged);
         self.failed = sum(self.failed, other.failed);
-        self.last_acknowledged = self.last_acknowledged.max(other.last_acknowledged);
         self.last_given_up = self.last_given_up.max(other.last_given_up);
         self.duplicated += other.duplicated;
         self.last_sequence = self.last_sequence.max(other.last_sequence);
@@ -192,13 +188,12 @@ impl ProducerAccount {
                 .timestamps
                 .as_ref()
                 .is_some_and(|range| timestamps.contains(range.start()));
-            let is_alike = earlier.connection == repeated.connection
-                && earlier.rejection().is_some() == repeated.rejection().is_some();
+            let is_alike = earlier.connection == repeated.connection && earlier.has_failed() == repeated.has_failed();
             if index == first || (is_included && is_alike) {
                 let records = earlier.records.min(batch.records - repeated.records);
                 earlier.records -= records;
                 repeated.records += records;
-                if earlier.rejection().is_none() {
+                if !earlier.has_failed() {
                     self.last_given_up = self.last_given_up.max(Some(earlier.request.pdu));
                 }
             }
@@ -230,27 +225,22 @@ impl ProducerAccount {
         let told = if response.is_too_late { 0 } else { records };
         if error == 0 {
             self.acknowledged = self.acknowledged.map(|count| count + told);
-            self.last_acknowledged = Some(request);
             self.open[index].outcome = Outcome::Acknowledged;
             if !response.is_too_late && response.now - self.open[index].request.time < LATE_RESPONSE {
                 self.open.remove(index);
             }
-            self.open
-                .retain(|batch| batch.rejection().is_some() || response.now - batch.request.time < WINDOW);
+            self.open.retain(|batch| response.now - batch.request.time < WINDOW);
         } else {
             self.failed = self.failed.map(|count| count + told);
-            self.open[index].outcome = Outcome::Failed(error, response.pdu_ref());
+            self.open[index].outcome = Outcome::Failed(error);
         }
     }
 }
 
 impl OpenBatch {
-    /// The error code and the response, if the batch has failed.
-    pub const fn rejection(&self) -> Option<(i64, PduRef)> {
-        match self.outcome {
-            Outcome::Failed(code, response) => Some((code, response)),
-            _ => None,
-        }
+    /// Whether the response has an error.
+    const fn has_failed(&self) -> bool {
+        matches!(self.outcome, Outcome::Failed(_))
     }
 
     /// Whether the records have reached the broker, and nothing shows that it has left them out of its log.
@@ -259,7 +249,7 @@ impl OpenBatch {
             Outcome::Pending => connections.get(self.connection).is_closed_after_requests(),
             Outcome::Unread => false,
             Outcome::Acknowledged => true,
-            Outcome::Failed(code, _) => AFTER_APPEND.contains(&code),
+            Outcome::Failed(code) => AFTER_APPEND.contains(&code),
         }
     }
 
@@ -270,8 +260,8 @@ impl OpenBatch {
         };
         match self.outcome {
             // The next batch may begin in the millisecond in which this one ends, and must not count as a duplicate.
-            Outcome::Failed(code, _) if AFTER_APPEND.contains(&code) => return own.start() == other.start(),
-            Outcome::Failed(..) => return own.contains(other.start()),
+            Outcome::Failed(code) if AFTER_APPEND.contains(&code) => return own.start() == other.start(),
+            Outcome::Failed(_) => return own.contains(other.start()),
             _ => {}
         }
         // Two producers with the same client id may create records in the same millisecond.

@@ -35,9 +35,6 @@ fn on_sent(partition: &PartitionEntry, request: &Facts, state: &mut State) -> Op
     let target = partition.target(&state.names)?;
     let key = (request.client, target);
     let before = acknowledged::at_other_server(target, request, state);
-    if let Some((_, evicted)) = state.partitions.producer_accounts.evict_if_full(&key) {
-        state.partitions.evicted_rejections += u64::from(evicted.open.iter().any(|batch| batch.rejection().is_some()));
-    }
     let account = state
         .partitions
         .producer_accounts

@@ -33,7 +33,7 @@ rules! {
     /// Fires when a broker's heartbeats resume, with the same broker epoch, after the metadata log has fenced it or, if
     /// the capture lacks the current log, after more than the assumed or inferred session timeout. In the second case,
     /// the real `broker.session.timeout.ms` may be longer.
-    note HEARTBEAT_GAP = "heartbeat_gap", Warn, Sequence, "No heartbeat for longer than the session timeout", can_end;
+    note HEARTBEAT_GAP = "heartbeat_gap", Warn, Sequence, "No heartbeat for longer than the session timeout", can_end, observation;
     /// Fires when BrokerHeartbeat responses keep reporting a broker as fenced for a sustained period, in one broker
     /// epoch and without a shutdown request. A starting broker asks to stay fenced until it has caught up and recovered
     /// its logs, which can take that long.
@@ -45,7 +45,8 @@ rules! {
 }
 
 /// A dead, a paused and a disconnected broker all look the same to the controller.
-const SILENCE_REMEDY: &str = "Check whether its process was down or paused, or could not reach the controller";
+const SILENCE_REMEDY: &str =
+    "Check whether its process was down or paused, or could not reach the controller over the network";
 
 /// Records that a broker is unfenced. If it was running before, that ends an outage.
 pub(super) fn on_unfenced(node: NodeId, unfencing: Unfencing, out: &mut Recorder) {
@@ -266,11 +267,9 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
             LIKELY,
             id,
             timeout = timeout(context)
-        )
-        .likely(),
+        ),
     };
-    let remedy = "Check the broker and controller logs for a pause at that time";
-    let cause = HEARTBEAT_GAP.says(cause, remedy).citing(previous);
+    let cause = HEARTBEAT_GAP.says(cause, SILENCE_REMEDY).citing(previous);
 
     let state = context.state;
     let at = context.facts.pdu_ref();

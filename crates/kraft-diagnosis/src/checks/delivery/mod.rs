@@ -6,7 +6,7 @@ pub(crate) mod reader;
 pub(super) mod standstill;
 pub(crate) mod stuck;
 pub(super) mod transactions;
-mod truncation;
+pub(super) mod truncation;
 
 use kraft_protocol::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_RESPONSE};
 use kraft_state::{State, Transition};
@@ -29,11 +29,8 @@ pub(super) static RULES: &[&[&Rule]] = &[
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     let facts = context.facts;
     if facts.kind.id == FETCH_RESPONSE.id && facts.quorum_message.is_none() {
-        if !facts.is_too_late {
-            position::on_response(context, out);
-            transactions::on_fetch_response(context, out);
-        }
-        truncation::on_fetch_response(context, out);
+        position::on_response(context, out);
+        transactions::on_fetch_response(context, out);
     } else if facts.kind.id == FETCH_REQUEST.id && out.engine().depth.prepares_report() {
         stuck::on_fetch_request(context, out);
     } else if facts.kind.id == PRODUCE_RESPONSE.id && out.engine().depth.prepares_report() {

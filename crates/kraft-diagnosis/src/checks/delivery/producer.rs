@@ -1,31 +1,22 @@
-//! Records are written twice, dropped after an error, never acknowledged, or deleted before anybody could read them.
+//! Records are written twice, never acknowledged, or deleted before anybody could read them.
 
 use foldhash::HashMap;
 use kraft_protocol::bytes::Severity;
-use kraft_protocol::schema::error_codes::{ClientReaction, code};
-use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::util::{PduRef, Timestamp};
 use kraft_state::facts::{ClientKey, TopicPartition};
-use kraft_state::{Duplicates, Occurrences, ProducedPartition, ProducerAccount, State};
+use kraft_state::{Duplicates, Occurrences, ProducedPartition, State};
 
 use super::reader::damage;
 use crate::checks::context::Context;
 use crate::checks::words::{counted, the_client};
-use crate::{
-    Argument, Claim, Component, Detail, Failure, FailureSink, Finalizer, LIKELY, LoggedFinding, Persistence, Recorder,
-    rules, say,
-};
+use crate::{Argument, Component, Failure, FailureSink, Finalizer, LIKELY, Persistence, Recorder, rules, say};
 
 rules! {
     /// Fires when a producer resends a batch without a producer id, recognized by its record timestamps, although the
     /// first attempt reached the server and was not rejected before the append. REQUEST_TIMED_OUT and
     /// NOT_ENOUGH_REPLICAS_AFTER_APPEND come after it. This is harmless if consumers tolerate duplicates.
     problem RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice", consequence;
-    /// Fires when a batch is rejected with a non-retriable error other than OUT_OF_ORDER_SEQUENCE_NUMBER or
-    /// UNKNOWN_PRODUCER_ID, is not seen again, and the producer has later records for that partition acknowledged. The
-    /// application may have handled the error, for example with a dead letter topic.
-    problem RECORDS_DROPPED = "records_dropped", "Producer goes on without resending a rejected batch";
     /// Fires when a producer's first successful Produce request for a partition begins with a batch whose timestamps
     /// are older than the default `retention.ms`, and the log start offset moves past the offset it was given during
     /// the capture. DeleteRecords or `retention.bytes` can have the same effect.
@@ -47,9 +38,6 @@ rules! {
     /// from that client. The producer may have been stopped on purpose, or may use a broker outside the capture.
     note PRODUCE_UNANSWERED = "produce_unanswered", "Connection ended with unanswered Produce requests, and none followed";
 }
-
-/// The errors of a leader that has lost track of a producer's batches.
-const SEQUENCE_ERRORS: [i64; 2] = [code("OUT_OF_ORDER_SEQUENCE_NUMBER"), code("UNKNOWN_PRODUCER_ID")];
 
 /// Records that a request may write records for the second time. With a producer id, it would not (KIP-98).
 pub(super) fn on_duplicates(context: &Context, duplicates: &Duplicates, out: &mut Recorder) {
@@ -89,15 +77,12 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Adds the records that were dropped, deleted or never acknowledged.
+/// Adds the records that were deleted, or never acknowledged.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for client in state.client_keys() {
         if let Some(failure) = unanswered(client, state) {
             out.absence(Component::Client(client, Some(PRODUCE_REQUEST.key)), failure);
         }
-    }
-    for (key, account) in state.partitions.producer_accounts.iter() {
-        check_dropped(key, account, out);
     }
     let starts = starts(state);
     for (key @ (_, target), produced) in state.partitions.produced.iter() {
@@ -116,55 +101,6 @@ fn unanswered(client: ClientKey, state: &State) -> Option<Failure> {
     let remedy = "Check its log to see whether it is still running, and what has become of these records";
     let failure = Failure::new(&PRODUCE_UNANSWERED, state.last_frame_of(connection)?).since(request);
     Some(failure.saying(text, remedy).proven())
-}
-
-/// Adds the records that were rejected for good, if their producer has gone on with later ones.
-fn check_dropped((client, target): (ClientKey, TopicPartition), account: &ProducerAccount, out: &mut Finalizer) {
-    let mut records_by_code: HashMap<i64, u64> = HashMap::default();
-    for batch in &account.open {
-        let Some((code, response)) = batch.rejection() else {
-            continue;
-        };
-        let is_fatal = client_reaction(PRODUCE_REQUEST.key, code) == ClientReaction::Fatal;
-        // An idempotent producer starts a new epoch after these, and sends the batch again, perhaps elsewhere (KIP-360).
-        if !is_fatal
-            || SEQUENCE_ERRORS.contains(&code)
-            || batch.timestamps.is_none()
-            || account.last_acknowledged <= Some(response.pdu)
-        {
-            continue;
-        }
-        let records = records_by_code.entry(code).or_default();
-        *records += u64::from(batch.records);
-        let text = say!(
-            "{who} had {records} for {target} rejected with {error}, and continued without retrying the batch",
-            who = the_client(client),
-            records = counted(*records, "record"),
-            target,
-            error = Argument::Error(code)
-        );
-        let remedy = "Check that the application handles errors from send()";
-
-        let mut failure = Failure::new(&RECORDS_DROPPED, response).saying(text, remedy);
-        failure.attributes.error = Some(code);
-        let requests = Component::Client(client, Some(PRODUCE_REQUEST.key));
-        let mut causes = out.engine().causes_of(requests, Detail::Target(target));
-        causes.extend(
-            out.engine()
-                .causes_of(requests, Detail::Target(TopicPartition::topic(target.topic))),
-        );
-        let explains = |cause: &LoggedFinding| {
-            let is_of_error =
-                cause.origin.attributes.error == Some(code) && cause.finding.rule.claim != Claim::ErrorCode;
-            is_of_error || cause.finding.rule.violation.is_some()
-        };
-        causes.retain(|id| out.engine().log.get(*id).is_some_and(|cause| explains(cause)));
-        out.failure(
-            Component::Producer(client, target),
-            failure.separate_for(code).lasting(Persistence::Damage),
-        )
-        .explained_by(causes);
-    }
 }
 
 /// For each partition, the consumer that most recently started at the log start offset, that offset, and the response.

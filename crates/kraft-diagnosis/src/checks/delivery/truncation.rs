@@ -1,6 +1,7 @@
 //! A partition has lost the records at its end.
 
 use foldhash::HashSet;
+use kraft_protocol::schema::messages::FETCH_RESPONSE;
 use kraft_protocol::util::{Endpoint, Name, PduRef};
 use kraft_state::facts::TopicPartition;
 use kraft_state::{Logs, State, Truncation};
@@ -27,9 +28,9 @@ const CHECK_DURABILITY: &str = "Unless the topic was deleted and created again, 
 
 /// Records the followers that are told to drop the end of their log (KIP-595). That is normal after a clean change
 /// of the leader, where it only affects records that were never committed.
-pub(super) fn on_fetch_response(response: &Context, out: &mut Recorder) {
+pub(in crate::checks) fn on_message(response: &Context, out: &mut Recorder) {
     let state = response.state;
-    if state.partitions.replicas.elections.is_empty() {
+    if response.facts.kind.id != FETCH_RESPONSE.id || state.partitions.replicas.elections.is_empty() {
         return;
     }
     let connection = state.connection(response.facts.connection);

@@ -52,10 +52,6 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     let (Some(exchange), false) = (context.exchange, facts.is_forwarded) else {
         return;
     };
-    // The close has been judged already, and the client does not get this response.
-    if facts.is_too_late {
-        return;
-    }
     let endpoint = context.endpoint();
     if is_timed(facts.request_info) {
         unanswered::on_response(context, out);

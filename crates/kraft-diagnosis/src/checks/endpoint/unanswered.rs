@@ -125,7 +125,7 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
         server = context.server,
         often = Extent::HowOften
     );
-    let remedy = "See the server log";
+    let remedy = "See the server log, and check the network between the hosts";
 
     let mut failure = context
         .failure(&ENCRYPTED_UNANSWERED)

@@ -362,7 +362,8 @@ fn session_expired(
         group,
         limit = shown(timeouts.session)
     );
-    let remedy = "Check its log and its host for a pause (GC, CPU throttling) longer than `session.timeout.ms`";
+    let remedy = "Check its log and its host for a pause (GC, CPU throttling) longer than `session.timeout.ms`, and \
+        the network between it and its coordinator";
     MEMBER_SESSION_EXPIRED.at(range, text, remedy)
 }
 

@@ -131,7 +131,8 @@ fn overdue_step(name: Name, member: &GroupMember) -> Failure {
                 group = name,
                 seconds
             ),
-            "Check its log to see if it is still consuming, and whether its process or host is paused",
+            "Check its log to see if it is still consuming, whether its process or host is paused, and the network \
+             between it and its coordinator",
             member.timeouts.session(),
         ),
     };

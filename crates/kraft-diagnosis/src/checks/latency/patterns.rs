@@ -3,7 +3,7 @@
 use kraft_protocol::util::{PduRef, TimeDelta};
 use kraft_state::facts::ClientKey;
 use kraft_state::thresholds::{
-    LONG_LINGER, METADATA_STORM_INTERVAL, MIN_SUSTAINED_TIME, OFTEN, SAME_EVENT, SHORTEST_BREAKDOWN, SLOW_RECORD,
+    LONG_LINGER, METADATA_STORM_INTERVAL, MIN_SUSTAINED_TIME, OFTEN, SHORTEST_BREAKDOWN, SLOW_RECORD,
 };
 use kraft_state::{ClientPatterns, CommitPattern, Occurrences, ProducePattern, TimedResponses};
 
@@ -21,7 +21,7 @@ rules! {
     /// committed on its own.
     note TRANSACTION_PER_RECORD = "transaction_per_record", "Producer uses one transaction per record";
     /// Fires when record timestamps show that, in about half or more of a producer's requests, the first record was
-    /// created right after the previous response but sent noticeably later. A steady, short delay that yields batches
+    /// created right after the previous response but sent after a steady delay. A short delay that yields batches
     /// does not count. A high `linger.ms` may be intended.
     note LINGER_DELAY = "linger_delay", "Producer holds records back before it sends them";
     /// Fires when a consumer commits many times, most commits advance its offsets by exactly one record, and it has a
@@ -92,11 +92,8 @@ fn assess_sends(client: ClientKey, sends: &ProducePattern, found: &mut Vec<Asses
         held_up = waiting(client, &ROUND_TRIPS, sends.busy, seen, SATURATED);
     }
 
-    let is_lingering = match lingering(sends) {
-        Some(Lingering::Varying) => sends.lingering.mean() >= SAME_EVENT,
-        Some(Lingering::SingleRecords) => sends.lingering.count >= seen.count / 4 * 3,
-        Some(Lingering::Batches) | None => false,
-    };
+    let is_lingering =
+        lingering(sends) == Some(Lingering::SingleRecords) && sends.lingering.count >= seen.count / 4 * 3;
     let held_back = if held_up.is_none() && is_lingering {
         waiting(client, &LINGER, sends.lingering.time, seen, 0)
     } else {
@@ -142,8 +139,6 @@ fn has_transaction_per_record(sends: &ProducePattern) -> bool {
 /// The ways in which a producer can hold most of its records back before it sends them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Lingering {
-    /// The time varies. An application that is suspended between its calls behaves like this.
-    Varying,
     /// Each record waits for the same time, although no other one comes.
     SingleRecords,
     /// Batches fill for the same time.
@@ -156,11 +151,12 @@ fn lingering(sends: &ProducePattern) -> Option<Lingering> {
         return None;
     }
     let is_steady = sends.shortest_linger? * 3 >= sends.lingering.mean() * 2;
-    Some(match (is_steady, are_single(sends.responses.count, sends)) {
-        (false, _) => Lingering::Varying,
-        (true, true) => Lingering::SingleRecords,
-        (true, false) => Lingering::Batches,
-    })
+    match (is_steady, are_single(sends.responses.count, sends)) {
+        // The age of a record is not always a linger. Kafka Streams gives it the timestamp of its input.
+        (false, _) => None,
+        (true, true) => Some(Lingering::SingleRecords),
+        (true, false) => Some(Lingering::Batches),
+    }
 }
 
 /// The Metadata requests of a client, if it sends several per second.
@@ -217,15 +213,6 @@ fn lingers(client: ClientKey, it: &ProducePattern) -> Option<Finding> {
     let who = the_client(client);
     let time = Argument::Time(it.lingering.mean());
     let (cause, remedy) = match lingering(it)? {
-        Lingering::Varying => (
-            say!(
-                "{who} holds records for {time} on average before it sends them",
-                who,
-                time
-            )
-            .symptom(),
-            "The time varies, so `linger.ms` is not the only cause. Check whether the process is paused between send() and the request",
-        ),
         Lingering::SingleRecords => (
             say!(
                 "{who} waits after each send, so each record lingers for {time} although no other one arrives",

@@ -40,11 +40,11 @@ pub(in crate::checks) fn on_message(context: &Context, out: &mut Recorder) {
     let run = sustained_run(context);
     let latency = context.facts.now - exchange.fact.first_byte_at;
     let is_slow = wait.own >= LATE_RESPONSE || run.is_some();
-    // A request that has queued behind a late one, or that its client has given up, may still be the slowest of all.
+    // A request that has queued behind a late one may still be the slowest of all.
     let is_new_peak = open.is_some_and(|open| {
         latency > open.failure.peak && pause < TimeDelta::ZERO && (is_slow || open.has_client(context.facts.client))
     });
-    if !is_new_peak && (!is_slow || context.facts.is_too_late) {
+    if !is_new_peak && !is_slow {
         return;
     }
     // Hiccups of different requests do not add up to a long episode.

@@ -274,7 +274,7 @@ fn fetch_gap(context: &QuorumContext, replica: i32, node: &NodeState, quorum: &Q
             .would_show_after(context.facts.client.into(), reading.last)
     {
         let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
-        let remedy = "Check its log and GC log for a pause at that time";
+        let remedy = "Check its log and GC log for a pause at that time, and the network between it and the leader";
         out.report(FETCH_GAP.says(cause, remedy).citing(reading.last));
     }
 }

@@ -12,7 +12,7 @@ use kraft_state::facts::group::is_member_api;
 use kraft_state::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, REDIRECTS};
 use kraft_state::facts::{ClientKey, Facts, MessageContent, ResponseError, SaslStep, TopicPartition};
 use kraft_state::thresholds::{MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, STALE};
-use kraft_state::{State, UNKNOWN_TOPIC, is_fetch_api, is_regular_api};
+use kraft_state::{State, UNKNOWN_TOPIC, is_regular_api};
 
 use super::unexplained::{self, error_failure};
 use super::{access, coordinator, irreversible, misdirected, records, sasl, topics, versions};
@@ -97,7 +97,7 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
             error.name = None;
         }
         let reaction = client_reaction(facts.kind.key, error.code);
-        if fails_nobody(context, &error, reaction) {
+        if is_for_producer(facts, &error) {
             continue;
         }
         if reaction == ClientReaction::Retriable {
@@ -135,14 +135,10 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
     }
 }
 
-/// Whether an error says nothing about the sender of the request.
-fn fails_nobody(context: &Context, error: &ResponseError, reaction: ClientReaction) -> bool {
-    let facts = context.facts;
-    // A client that has disconnected neither retries nor waits for records. Any other rejection holds, read or not.
-    let is_moot = facts.is_too_late && (reaction == ClientReaction::Retriable || is_fetch_api(facts.kind.key));
-    // From v4 on, a broker sends this for a producer, which gets the error of each partition itself (KIP-890).
-    let is_for_producer = facts.kind.key == ADD_PARTITIONS_TO_TXN_REQUEST.key && facts.version >= 4;
-    is_moot || (is_for_producer && error.topic.is_some())
+/// Whether an error is about a producer for which a broker has sent AddPartitionsToTxn, as it does from v4 on. That
+/// producer gets the error of each partition itself (KIP-890).
+fn is_for_producer(facts: &Facts, error: &ResponseError) -> bool {
+    facts.kind.key == ADD_PARTITIONS_TO_TXN_REQUEST.key && facts.version >= 4 && error.topic.is_some()
 }
 
 /// The cause of the latest error of an episode. The checks that know more come first.

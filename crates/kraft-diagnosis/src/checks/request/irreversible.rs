@@ -6,13 +6,14 @@ use kraft_protocol::schema::messages::{END_TXN_RESPONSE, FETCH_RESPONSE};
 use kraft_protocol::util::{FindingId, NameKind};
 use kraft_state::State;
 use kraft_state::facts::{ClientKey, ResponseError, TopicPartition};
-use kraft_state::thresholds::EPISODE_GAP;
+use kraft_state::thresholds::{EPISODE_GAP, STALE};
 
 use super::unexplained::error_failure;
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::topic;
 use crate::{
-    Argument, Circumstance, Component, FailureSink, Finalizer, Finding, LIKELY, Persistence, Recorder, rules, say,
+    Argument, Circumstance, Component, FailureSink, Finalizer, Finding, LIKELY, LoggedFinding, Persistence, Recorder,
+    Sentence, measured, rules, say,
 };
 
 rules! {
@@ -21,11 +22,12 @@ rules! {
     /// intended when a new producer instance replaces an old one.
     problem IRREVERSIBLE_ERROR = "irreversible_error", "Request fails with an error whose effect cannot be undone";
     /// Fires when a request gets PRODUCER_FENCED or INVALID_PRODUCER_EPOCH, or EndTxn gets INVALID_TXN_STATE, and the
-    /// capture shows an InitProducerId response for the same `transactional.id`. This is intended when a new instance
-    /// replaces an old one, and a transaction timeout gives the same errors.
+    /// capture shows that another instance has initialized the same `transactional.id`. This is intended when a new
+    /// instance replaces an old one.
     note PRODUCER_FENCED = "producer_fenced", Error, Response, "Producer was fenced";
     /// Fires when a consumer's Fetch gets OFFSET_OUT_OF_RANGE, and the capture shows no recent topic deletion in that
-    /// cluster. A consumer that seeks beyond the end of the log gets the same error as one whose records were deleted.
+    /// cluster. The report says whether the offset is beyond the end of the log or its records were deleted, if the capture
+    /// shows the end or the start of the log.
     note OFFSET_OUT_OF_RANGE = "offset_out_of_range", Warn, Response, "Consumer fetches an offset that is out of range";
     /// Fires when a response to a share consumer has INVALID_RECORD_STATE, which means that it acknowledged records
     /// that it does not currently hold. Acknowledging the same records twice can give the same error as an expired
@@ -59,7 +61,8 @@ pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recor
     out.failure(context.requests(), failure).because(cause)
 }
 
-/// Drops the offsets that were out of range in a topic whose new id has only been seen afterwards.
+/// Drops the offsets that were out of range in a topic whose new id has only been seen afterwards, and says why the others
+/// were out of range.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.revise(&[&IRREVERSIBLE_ERROR, &OFFSET_OUT_OF_RANGE], |episode, _| {
         let failure = &episode.failure;
@@ -69,6 +72,15 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         let has_new_id = |target: TopicPartition| lifetimes.has_new_id(target.topic, error_at - EPISODE_GAP, error_at);
         !(is_out_of_range && failure.attributes.target.is_some_and(has_new_id))
     });
+
+    let findings = out.engine().log.findings.values();
+    let out_of_range = findings.filter(|logged| *logged.finding.rule == OFFSET_OUT_OF_RANGE);
+    let explained: Vec<_> = out_of_range
+        .filter_map(|logged| Some((logged.id, side_of_log(logged, state)?)))
+        .collect();
+    for (id, (cause, remedy)) in explained {
+        out.reword(id, cause, remedy);
+    }
 }
 
 /// Returns `None` if no records are missed: a topic that was created anew begins at offset 0.
@@ -78,21 +90,73 @@ fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
     if facts.kind.id != FETCH_RESPONSE.id || error.topic.is_some_and(is_recreated) {
         return None;
     }
+    let target = error.target()?;
+    let mut partitions = facts.partitions.iter();
+    let partition = partitions.find(|partition| partition.target(&state.names) == Some(target));
+    let offset = partition.and_then(|partition| context.connection().fetch.offsets.get(&partition.key()));
     let cause = say!(
-        "Records of {topic} were {LIKELY}deleted before {client} consumed them: its offset is out of range",
-        LIKELY,
-        topic = topic(error.topic),
+        "{offset} of {target} is out of range for {client}: either its records were deleted, or it is beyond the end of the log",
+        offset = offset.map_or(say!("The fetch offset"), |offset| say!(
+            "Offset {offset}",
+            offset = measured(*offset)
+        )),
+        target,
         client = facts.client
+    );
+    let remedy = "Compare it with the earliest and latest offsets (kafka-get-offsets.sh). `auto.offset.reset` decides where the \
+        consumer resumes";
+    Some(
+        OFFSET_OUT_OF_RANGE
+            .at(error.range, cause.symptom(), remedy)
+            .citing(facts.request)
+            .about(TopicPartition::topic(target.topic))
+            .once(),
+    )
+}
+
+/// The cause and the remedy of an offset that is out of range. Returns `None` unless the capture shows on which side of the
+/// log it is. Consumers mostly learn the start and the end of the log only after the error.
+fn side_of_log(logged: &LoggedFinding, state: &State) -> Option<(Sentence, &'static str)> {
+    let text = &logged.finding.text;
+    let offset = text.values().into_iter().find_map(|value| match value {
+        ("offset", Argument::Measure(offset)) => Some(*offset),
+        _ => None,
+    })?;
+    let target = text.target()?;
+    let client = logged.origin.attributes.client.or(logged.origin.component.client())?;
+    let error_at = logged.occurrences.first.time;
+
+    let consumed = state.partitions.consumed.get(&(client, target));
+    let fetched = consumed
+        .and_then(|consumed| consumed.last)
+        .filter(|last| last.response.time >= error_at);
+    let listed = state.partitions.log_ends.get(target).listed;
+    let listed = listed.filter(|listed| (error_at..=error_at + STALE).contains(&listed.response.time));
+    let end = listed
+        .map(|listed| listed.offset)
+        .or(fetched.map(|last| last.end_offset))?;
+    if end < offset {
+        let cause = say!(
+            "Offset {offset} of {target} is beyond the end of the log, which is at {end}",
+            offset = measured(offset),
+            target,
+            end = measured(end)
+        );
+        let remedy = "Check where the offset comes from, such as another cluster or an earlier topic with this name, and whether \
+            the log was truncated. `auto.offset.reset` decides where the consumer resumes";
+        return Some((cause, remedy));
+    }
+    // Long after the error, the log may have grown beyond the offset.
+    let is_deleted = listed.is_some() || fetched?.start_offset > Some(offset);
+    let cause = say!(
+        "Records of topic {topic} were {LIKELY}deleted before {client} consumed them: its offset is out of range",
+        LIKELY,
+        topic = target.topic,
+        client
     );
     let remedy =
         "Raise retention.ms on the topic, or consume sooner. `auto.offset.reset` decides where the consumer resumes";
-    Some(
-        OFFSET_OUT_OF_RANGE
-            .at(error.range, cause.likely(), remedy)
-            .citing(facts.request)
-            .about(error.topic.map(TopicPartition::topic))
-            .once(),
-    )
+    is_deleted.then(|| (cause.likely(), remedy))
 }
 
 /// The member of a share group has worked too long on its records (KIP-932).
@@ -111,46 +175,32 @@ fn lock_expired(context: &Context, error: &ResponseError) -> Finding {
         .once()
 }
 
+/// Returns `None` unless the capture shows another instance. A transaction that has timed out gets the same errors.
 fn producer_fenced(context: &Context, error: &ResponseError) -> Option<Finding> {
     let id = context.requested_id(NameKind::Id)?;
     let client = context.facts.client;
     let producer = context.state.clients.producers.get(&id)?;
-    let own = "Give each application instance its own transactional.id";
     // An application that initializes a new producer after a failure does so before that producer connects.
     let opened = context.connection().usage.first_regular_response;
     let is_newer = producer.is_repeated && Some(producer.response) > opened;
     let other = match producer.client {
-        other if other == client && is_newer => Some(Argument::Term("another instance")),
-        other if other == client => None,
-        ClientKey { id: Some(other), .. } if Some(other) != client.id => Some(Argument::Party(other)),
-        _ => Some(Argument::Term("another instance on another machine")),
+        other if other == client && is_newer => Argument::Term("another instance"),
+        other if other == client => return None,
+        ClientKey { id: Some(other), .. } if Some(other) != client.id => Argument::Party(other),
+        _ => Argument::Term("another instance on another machine"),
     };
-    let (cause, remedy) = match other {
-        Some(other) => (
-            say!(
-                "Producer {client} was fenced: {other} also uses transactional.id {id}",
-                client,
-                other,
-                id
-            ),
-            own,
-        ),
-        None => (
-            say!(
-                "Producer {client} was fenced: its transaction {id} {LIKELY}took too long",
-                LIKELY,
-                client,
-                id
-            )
-            .likely(),
-            "Commit sooner, or raise `transaction.timeout.ms`",
-        ),
-    };
+    let cause = say!(
+        "Producer {client} was fenced: {other} also uses transactional.id {id}",
+        client,
+        other,
+        id
+    );
+    let remedy = "Give each application instance its own transactional.id";
     Some(
         PRODUCER_FENCED
             .at(error.range, cause, remedy)
             .citing(producer.response)
             .of(Component::Client(client, None))
-            .once_per((id, remedy, error.code)),
+            .once_per((id, error.code)),
     )
 }

@@ -20,8 +20,8 @@ use kraft_testing::sections::{ReportSection, listed_entries, listed_rules};
 
 /// The faults that were planted in the crowd: a rule, and a name in its text.
 const PLANTED: [(&str, &str); 3] = [
-    ("records_rejected", "shipping-changes-api"),
     ("backlog_growing", "payments-audit"),
+    ("records_rejected", "shipping-changes-api"),
     ("offset_standstill", "payments-alerts"),
 ];
 
@@ -372,11 +372,7 @@ fn two_healthy_recordings_of_different_clusters_stay_healthy() {
 #[test]
 fn a_fault_that_only_looks_like_a_known_one_is_not_blamed_on_its_cause() {
     for (name, false_cause, expected) in [
-        (
-            "frozen-function",
-            "each record lingers",
-            &[(Warnings, "linger_delay")][..],
-        ),
+        ("frozen-function", "each record lingers", &[][..]),
         (
             "gives-up-before-join",
             "without a LeaveGroup",

@@ -31,7 +31,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "",
         evidence_frame: Some(5),
         text: "Broker 1 was likely fenced, because no heartbeat arrived within the session timeout (default 9 s). \
-            Check the broker and controller logs for a pause at that time",
+            Check whether its process was down or paused, or could not reach the controller over the network",
     },
     Pair {
         // The assumed session timeout is a preference.
@@ -46,8 +46,7 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was likely fenced, because no heartbeat arrived within the session timeout (6 s). Check the \
-            broker and controller logs for a pause at that time",
+        text: "Broker 1 was likely fenced, because no heartbeat arrived within the session timeout (6 s). Check whether its process was down or paused, or could not reach the controller over the network",
     },
     Pair {
         // A heartbeat with another epoch belongs to another session.
@@ -57,7 +56,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "",
         evidence_frame: Some(5),
         text: "Broker 1 was likely fenced, because no heartbeat arrived within the session timeout (default 9 s). \
-            Check the broker and controller logs for a pause at that time",
+            Check whether its process was down or paused, or could not reach the controller over the network",
     },
     Pair {
         // The metadata log shows either that the broker was fenced, or that the timeout is longer.
@@ -66,8 +65,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| log_during_gap(scenario, batch(40, 0, &[record(0, &fence(2, 7))])),
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was fenced, because no heartbeat arrived in time. Check the broker and controller logs for a \
-            pause at that time",
+        text: "Broker 1 was fenced, because no heartbeat arrived in time. Check whether its process was down or paused, or could not reach the controller over the network",
     },
     Pair {
         rule: "still_fenced",

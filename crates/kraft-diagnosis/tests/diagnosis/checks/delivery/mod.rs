@@ -38,7 +38,6 @@ pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("partition_not_fetched", "captures/faults/symptom-partition-left-paused.pcap"),
     Example::capture("read_again", "captures/faults/symptom-never-commits.pcap"),
     Example::capture("reads_uncommitted", "captures/faults/symptom-reads-aborted.pcap"),
-    Example::capture("records_dropped", "captures/faults/clients-record-without-key.pcap"),
     Example::capture("records_duplicated", "captures/faults/symptom-retry-duplicates.pcap"),
     Example::capture("records_expired", "captures/faults/report-timestamps-in-seconds.pcap"),
     Example::scenario("records_missed", || producer::produce_then_start_at(|now| now, 1).analysis),

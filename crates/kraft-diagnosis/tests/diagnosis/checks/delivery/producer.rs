@@ -102,45 +102,6 @@ fn a_timeout_names_each_server_on_which_it_happens() {
 }
 
 #[test]
-fn dropped_records_are_counted_for_each_error() {
-    const TOO_LARGE: i16 = 10;
-    const NOT_AUTHORIZED: i16 = 29;
-    let mut scenario = Scenario::new();
-    produce_with_errors(&mut scenario, &[NOT_AUTHORIZED, NOT_AUTHORIZED, TOO_LARGE, 0]);
-    let text: String = report(&scenario).problems[0]
-        .with_related()
-        .map(ToString::to_string)
-        .collect();
-    for expected in [
-        "had 2 records for orders-0 rejected with TOPIC_AUTHORIZATION_FAILED",
-        "had 1 record for orders-0 rejected with MESSAGE_TOO_LARGE",
-    ] {
-        assert!(text.contains(expected), "{text}");
-    }
-}
-
-#[test]
-fn the_eviction_of_an_account_is_reported_if_it_had_rejected_records() {
-    const TOO_LARGE: i16 = 10;
-    let evictions_after = |first_error| {
-        let mut scenario = Scenario::new();
-        produce_with_errors(&mut scenario, &[first_error, 0]);
-        let connection = scenario.connect(HOST_2);
-        for first in (1..=128_100).step_by(10_000) {
-            let partitions = (first..first + 10_000).map(|index| PartitionProduceData::default().with_index(index));
-            let topic = TopicProduceData::default()
-                .with_name(orders())
-                .with_partition_data(partitions.collect());
-            scenario.request(connection, 9, &ProduceRequest::default().with_topic_data(vec![topic]));
-        }
-        let evictions = scenario.analysis.state().evictions();
-        evictions.iter().map(|(_, count)| count).sum::<u64>()
-    };
-    assert_eq!(evictions_after(TOO_LARGE), 1);
-    assert_eq!(evictions_after(0), 0);
-}
-
-#[test]
 fn a_retry_is_only_a_duplicate_without_a_producer_id() {
     let rules = |batch: Vec<u8>| {
         let partition = PartitionProduceData::default().with_records(Some(batch.into()));
@@ -160,17 +121,4 @@ fn a_retry_is_only_a_duplicate_without_a_producer_id() {
     let batch = batch_at_time(1_700_000_000_000, 0, 0, 1, &record(0, b"text"));
     assert!(rules(batch.clone()).contains("retry_without_idempotence"));
     assert!(!rules(of_producer(batch, 7)).contains("retry_without_idempotence"));
-}
-
-/// Sends a newer record for each of these error codes.
-fn produce_with_errors(scenario: &mut Scenario, errors: &[i16]) {
-    for &error in errors {
-        let request = Produce {
-            timestamp_ms: scenario.time_ms(),
-            error,
-            ..Produce::default()
-        };
-        produce_records(scenario, request);
-        scenario.pause(1000);
-    }
 }

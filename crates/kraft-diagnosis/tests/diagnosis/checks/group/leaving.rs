@@ -52,7 +52,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_as_removed_member(scenario, 9_999),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms",
+        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms, and the network between it and its coordinator",
     },
     Pair {
         rule: "member_session_expired",
@@ -60,7 +60,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| rejoin_with_members(scenario, &["a", "b"]),
         field: "",
         evidence_frame: None,
-        text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms",
+        text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms, and the network between it and its coordinator",
     },
     Pair {
         rule: "commit_after_leave",
@@ -87,7 +87,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| replace_member(scenario, Some(Side::A)),
         field: "",
         evidence_frame: None,
-        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms",
+        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms, and the network between it and its coordinator",
     },
     Pair {
         rule: "member_session_expired",
@@ -96,7 +96,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| replace_member(scenario, Some(Side::B)),
         field: "",
         evidence_frame: None,
-        text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms",
+        text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms, and the network between it and its coordinator",
     },
 ];
 

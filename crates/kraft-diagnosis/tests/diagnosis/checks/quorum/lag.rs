@@ -38,7 +38,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| pause_fetching(scenario, 7999),
         field: "",
         evidence_frame: Some(3),
-        text: "Node 9 did not fetch while the metadata log grew. Check its log and GC log for a pause at that time",
+        text: "Node 9 did not fetch while the metadata log grew. Check its log and GC log for a pause at that time, and the network between it and the leader",
     },
     Pair {
         rule: "duplicate_node_id",

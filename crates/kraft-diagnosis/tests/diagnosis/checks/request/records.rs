@@ -8,6 +8,8 @@ use kraft_testing::reports::{problem_rules, report};
 use kraft_testing::scenario::Scenario;
 use kraft_testing::scenes::clients::{connect_client, produce, produce_request, produce_response};
 use kraft_testing::scenes::progress::{NOTHING, Produce, produce_records, reported_rules};
+use kraft_testing::sections::ReportSection::Resolved;
+use kraft_testing::sections::listed_rules;
 
 use crate::checks::pair::Pair;
 
@@ -62,7 +64,7 @@ fn a_batch_that_is_accepted_in_the_end_leaves_no_problem() {
 }
 
 #[test]
-fn rejected_records_stay_a_problem_if_the_producer_goes_on_without_them() {
+fn a_rejection_is_resolved_once_the_producer_succeeds_whether_or_not_it_has_retried() {
     const MESSAGE_TOO_LARGE: i16 = 10;
     const NOT_ENOUGH_REPLICAS: i16 = 19;
     // A record with the same timestamp is a retry.
@@ -82,14 +84,10 @@ fn rejected_records_stay_a_problem_if_the_producer_goes_on_without_them() {
         }
         scenario
     };
-    let dropped = accepted_after(MESSAGE_TOO_LARGE, 1);
-    assert_eq!(reported_rules(&dropped), ["records_rejected"]);
-    assert_eq!(
-        report(&dropped).problems[0].text.text,
-        "Client shop had 1 record for orders-0 rejected with MESSAGE_TOO_LARGE (10), and continued without retrying \
-         the batch"
-    );
-    assert_eq!(reported_rules(&accepted_after(MESSAGE_TOO_LARGE, 0)), NOTHING);
+    for newer_by_ms in [0, 1] {
+        let report = report(&accepted_after(MESSAGE_TOO_LARGE, newer_by_ms));
+        assert_eq!(listed_rules(&report), [(Resolved, "records_rejected")]);
+    }
     assert_eq!(
         reported_rules(&accepted_after(NOT_ENOUGH_REPLICAS, 1)),
         NOTHING,
