@@ -153,7 +153,8 @@ impl Links {
         }
     }
 
-    /// Adds the component of a problem, the group or transactional id of its requests, the listener of a broker, and the entities that its words name.
+    /// Adds the component of a problem, the group or transactional id of its requests, the listener of a broker, and
+    /// the entities that its words name.
     fn add_named(&mut self, problem: &JudgedEpisode, state: &State) {
         self.named.insert(Entity::Component(problem.component.as_counted()));
         if let Detail::Key(key) = problem.episode.failure.detail {
@@ -198,8 +199,9 @@ impl Links {
         }
     }
 
-    /// Adds what the roles imply: a client waits because of its other faults, a consumer needs its topic and its group, a broker's clients wait for its followers,
-    /// an ISR needs them, too, all nodes need the quorum, and the quorum needs its voters.
+    /// Adds what the roles imply: a client waits because of its other faults, a consumer needs its topic and its
+    /// group, a broker's clients wait for its followers, an ISR needs them, too, all nodes need the quorum, and the
+    /// quorum needs its voters.
     fn add_dependencies(&mut self, problem: &JudgedEpisode, state: &State) {
         let client = problem.episode.client();
         // A key without a client id may only stand for a host whose requests were not read.

@@ -340,8 +340,8 @@ impl Selection {
         }
     }
 
-    /// A predicate for the episodes whose first or last occurrence, one of whose cited packets, or an occurrence of one of
-    /// whose causes has passed the filter.
+    /// A predicate for the episodes that the filter selects. That takes an episode's first or last occurrence, a packet
+    /// that it cites, or any occurrence of one of its causes. Without a filter, all episodes are selected.
     pub(crate) fn episode_filter(&self, analysis: &Analysis) -> impl Fn(&Episode) -> bool {
         let mut findings = HashSet::default();
         if !self.is_unfiltered {

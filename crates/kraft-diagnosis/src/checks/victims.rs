@@ -1,5 +1,6 @@
-//! A consumer stalls if it cannot reach its broker, gets errors for its partition, or waits for an open transaction. The checks for stalls only see the
-//! consumer, so their texts and remedies point to its application. This file takes that back for such a victim.
+//! A consumer stalls if it cannot reach its broker, gets errors for its partition, or waits for an open transaction.
+//! The checks for stalls only see the consumer, so their texts and remedies point to its application. This file takes
+//! that back for such a victim.
 //!
 //! This needs an episode of the fault. A consumer that merely waits for a late response has none, so the checks themselves
 //! rule that out, with `State::awaited_by`.

@@ -233,7 +233,8 @@ struct ClientRow {
     throttled: TimeDelta,
 }
 
-/// The outcome of the last Produce or Fetch requests of a client. Returns `None` if the capture has none.
+/// The outcome of the last Produce or Fetch requests of a client. Returns `None` if none of them has a response,
+/// unless a connection has ended with unanswered Produce requests.
 fn last_outcome(client: ClientKey, state: &State) -> Option<&'static str> {
     if state.unanswered_produce(client).is_some() {
         return Some("no response");
