@@ -10,7 +10,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use expect_test::expect_file;
-use kraft::Style;
 use kraft_analysis::Analysis;
 use kraft_report::{EVENTS_TAP, Tap};
 use kraft_testing::corpus::{all_captures, in_parallel, name, sample_if_quick};
@@ -21,6 +20,7 @@ use super::text::table_of;
 use crate::harness::marks::{fields_without_marks, starts_with_mark};
 use crate::harness::tshark::tshark;
 use crate::harness::tshark_output::totals;
+use kraft_testing::reports::{verbose, verdict_and_entries};
 
 /// Captures whose overview and packet list are golden, too: healthy brokers and controllers, clients, and problems of each kind.
 const IN_DETAIL: [&str; 10] = [
@@ -84,16 +84,14 @@ fn findings(capture: &Path) -> String {
 /// only repeats parts of the tables, so just a few captures have it.
 fn report_text(capture: &Path) -> String {
     let mut report = tshark_report(capture);
-    let mut text = Vec::new();
-    let written = if IN_DETAIL.contains(&name(capture)) {
-        report.write_verbose_text(Style::PLAIN, &mut text)
+    let text = if IN_DETAIL.contains(&name(capture)) {
+        verbose(&report)
     } else {
-        report.write_verdict(Style::PLAIN, &mut text)
+        verdict_and_entries(&report)
     };
-    written.expect("writing to a Vec cannot fail");
 
     report.not_read.clear();
-    format!("\n{}\n{}", String::from_utf8_lossy(&text), table_of(&report, "events"))
+    format!("\n{text}\n{}", table_of(&report, "events"))
 }
 
 /// Returns all columns of the tables that have rows. They are not aligned, so that a longer cell changes only its own line.

@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use super::report::read;
 use super::tables::{columns_in_window, window_request};
 use crate::harness::tshark::{FileRequests, Tshark, tshark};
+use kraft_testing::reports::verdict_and_entries;
 
 /// The default port of brokers.
 const BROKER_PORT: u16 = 9092;
@@ -63,11 +64,7 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
                 &with_broker_on_port(&capture, recorded, port),
             );
             let report = read(&["-r", &file, "-z", "kraft,json"]);
-            let mut verdict = Vec::new();
-            report
-                .write_verdict(kraft::Style::PLAIN, &mut verdict)
-                .expect("a vector can be written");
-            let text = String::from_utf8_lossy(&verdict).into_owned() + &event_texts(&report).join("\n");
+            let text = verdict_and_entries(&report) + &event_texts(&report).join("\n");
             // Run without taps, as when a user applies a filter from the report.
             let packets = tshark().run(&["-n", "-r", &file, "-Y", "kraft", "-T", "fields", "-e", "frame.number"]);
             reported_files.push((file, report));

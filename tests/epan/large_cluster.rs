@@ -97,7 +97,16 @@ fn report_and_tree(key: u8, request: &impl Encodable, response: &impl Encodable)
         writer.send(&mut connection, End::Server, part);
     }
     let file = tshark().write(&format!("large-{key}.pcap"), &writer.finish());
-    let (report, stderr) = tshark().output(&["-n", "-q", "-r", &file, "-z", "kraft,report", "-z", "expert,note,kraft"]);
+    let (report, stderr) = tshark().output(&[
+        "-n",
+        "-q",
+        "-r",
+        &file,
+        "-z",
+        "kraft,report,verbose",
+        "-z",
+        "expert,note,kraft",
+    ]);
     assert!(!report.contains("KRaft  "), "{report}");
     let tree = tshark().run(&["-n", "-O", "kraft", "-r", &file]);
     assert!(!tree.contains("Dissector bug") && stderr.is_empty(), "{stderr}");

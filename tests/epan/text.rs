@@ -151,9 +151,11 @@ fn the_text_fits_the_width_of_the_screen_and_the_verdict_stays_on_it() {
         };
         assert!(has_verdict, "{text}");
 
-        // Wrapping loses nothing.
+        // Wrapping loses nothing. Tables have fewer columns on a narrow screen.
+        let mut entries = report.clone();
+        entries.tables.clear();
         let [wrapped, pipe] = [Style { height: None, ..SCREEN }, Style::PLAIN]
-            .map(|style| words(&written(|out| report.write_verdict(style, out))));
+            .map(|style| words(&written(|out| entries.write_verbose_text(style, out))));
         assert_eq!(wrapped, pipe);
     });
 }

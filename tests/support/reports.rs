@@ -100,3 +100,11 @@ pub fn written(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> String {
     write(&mut out).expect("writing to a Vec cannot fail");
     String::from_utf8(out).expect("the output should be UTF-8")
 }
+
+/// The verbose text up to its overview: the verdict, and the entries of all four lists.
+pub fn verdict_and_entries(report: &Report) -> String {
+    let mut without_overview = report.clone();
+    without_overview.events.clear();
+    let text = verbose(&without_overview);
+    text.split("\nOverview. ").next().unwrap_or_default().to_owned()
+}

@@ -100,6 +100,15 @@ impl Component {
         self.node().map_or(self, Component::Node)
     }
 
+    /// A node as a broker if it is known to be one. It then has that name everywhere.
+    pub fn of_node(node: NodeId, state: &State) -> Component {
+        if state.may_be_broker(node) {
+            Component::Broker(node)
+        } else {
+            Component::Node(node)
+        }
+    }
+
     /// The kind under which the report counts the component.
     pub const fn kind(self) -> ComponentKind {
         match self {

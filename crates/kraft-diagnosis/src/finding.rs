@@ -4,6 +4,7 @@ use std::hash::{BuildHasher, Hash};
 
 use foldhash::quality::FixedState;
 use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::schema::error_codes::ErrorCode;
 use kraft_protocol::util::{ConnectionId, FindingId, FrameRef, NameTable, PduId, PduRef, TextSink};
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{Occurrences, State};
@@ -333,6 +334,16 @@ impl LoggedFinding {
         self.occurrences.record(origin.location.at);
         self.frames.insert(origin.location.at);
         add_client(&mut self.clients, origin.attributes.client);
+    }
+
+    /// Whether the finding names no cause, and its remedy is the fixed advice for its error code. That advice is the same
+    /// whatever the capture shows, so it may not apply.
+    pub fn has_generic_remedy(&self) -> bool {
+        let Some(error) = self.origin.attributes.error.and_then(ErrorCode::from_code) else {
+            return false;
+        };
+        self.finding.certainty() == Certainty::Symptom
+            && self.finding.remedy.wording() == Sentence::from(error.remedy).wording()
     }
 
     /// The time from the first occurrence to the last.

@@ -53,7 +53,8 @@ impl<'a> Diagnosis<'a> {
                 .order_by(|group| Reverse(group.main().episode.failure.attempts));
         }
         for section in diagnosis.sections_mut() {
-            section.order_by(|group| group.main().is_over);
+            // What goes on stays in the order of its rank. What is over follows, in the order of time.
+            section.order_by(|group| group.main().is_over.then(|| group.span().first.time));
             for (number, group) in (1..).zip(section) {
                 group.number = Some(number);
             }

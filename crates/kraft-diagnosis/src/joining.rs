@@ -135,7 +135,8 @@ fn connecting_node(problem: &JudgedEpisode, state: &State) -> Option<(Option<i32
     };
     let of_client = client.id.and_then(|id| raft_node_id(&state.names.bytes(id)));
     if let Some(id) = of_client.or(state.endpoints.servers.only_node_on(host)) {
-        return Some((Some(id), say!("node {id} ({host})", id, host)));
+        let node = Component::of_node(state.cluster_at(Endpoint::host_only(host)).node(id), state);
+        return Some((Some(id), say!("{node} ({host})", node = node.name(), host)));
     }
 
     let may_work = if is_node {

@@ -650,8 +650,8 @@ impl<'a> JudgedCapture<'a> {
     /// The component as it is known now: a node can turn out to be a broker.
     fn latest_component(&self, episode: &Episode) -> Component {
         match episode.component {
-            Component::Node(node) if episode.failure.attributes.cluster.is_some() && self.state.may_be_broker(node) => {
-                Component::Broker(node)
+            Component::Node(node) if episode.failure.attributes.cluster.is_some() => {
+                Component::of_node(node, self.state)
             }
             component => component,
         }

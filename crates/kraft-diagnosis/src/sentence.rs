@@ -396,16 +396,24 @@ impl Sentence {
         self
     }
 
-    /// Puts the host name before each address whose name the capture has, as Kafka's logs do: `kafka-1/10.0.0.1:9093`.
-    pub fn name_hosts(&mut self, state: &State) {
-        for value in &mut self.values {
+    /// The sentence with what the capture knows about each address: its host name as in Kafka's logs, and the node that has
+    /// responded there, unless the sentence names it. The result is `broker 1 on kafka-1/10.0.0.1:9092`.
+    pub fn with_server_names(&self, state: &State) -> Sentence {
+        let mut named = self.clone();
+        named.name_servers("", self, state);
+        named
+    }
+
+    /// Names the servers in a part of the sentence `whole`, whose template has the words `lead` before that part.
+    fn name_servers(&mut self, lead: &str, whole: &Sentence, state: &State) {
+        for (name, value) in self.template.names.iter().zip(&mut self.values) {
+            let before = match self.template.text.split_once(&format!("{{{name}}}")) {
+                Some(("", _)) | None => lead,
+                Some((before, _)) => before,
+            };
             match value {
-                Argument::Machine(address) => {
-                    if let Some(name) = state.host_name_of(*address) {
-                        *value = say!("{name}/{address}", name, address = *address).into();
-                    }
-                }
-                Argument::Part(part) => Rc::make_mut(part).name_hosts(state),
+                Argument::Machine(address) => *value = describe_server(*address, before, whole, state).into(),
+                Argument::Part(part) => Rc::make_mut(part).name_servers(before, whole, state),
                 _ => {}
             }
         }
@@ -503,6 +511,21 @@ impl Sentence {
             out.text().truncate(end);
         }
     }
+}
+
+/// An address with its host name and its node, for a place in `sentence` that follows the words `before`.
+fn describe_server(address: Endpoint, before: &str, sentence: &Sentence, state: &State) -> Sentence {
+    let host = state.host_name_of(address).map(|name| say!("{name}/", name));
+    let node = state.responder_at(address).filter(|id| !sentence.names_node(*id));
+    let role = match (before, state.endpoints.servers.get(address).is_controller) {
+        _ if before.to_lowercase().ends_with("controller ") => "",
+        ("", true) => "Controller ",
+        ("", false) => "Broker ",
+        (_, true) => "controller ",
+        (_, false) => "broker ",
+    };
+    let node = node.map(|id| say!("{role}{id} on ", role, id));
+    say!("{node}{host}{address}", node, host, address)
 }
 
 impl From<&'static str> for Sentence {

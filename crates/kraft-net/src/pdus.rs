@@ -12,6 +12,8 @@ pub struct ForwardedHeader {
     pub api: (i16, i16),
     /// The client id of the original sender.
     pub client_id: Option<Name>,
+    /// The host of the original sender, according to the broker.
+    pub client_host: Name,
 }
 
 /// The kind of data in a PDU.

@@ -219,6 +219,9 @@ pub(crate) const COMMON_VIEWS: &[CommonView] = &[
             "CurrentLeader",
             "LeaderId",
             "LeaderEpoch",
+            "NodeEndpoints",
+            "Host",
+            "Port",
         ],
     },
     // A response that has both the names and the ids of topics.

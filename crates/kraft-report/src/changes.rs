@@ -3,7 +3,7 @@
 use kraft_diagnosis::checks::{change_subject, counted};
 use kraft_diagnosis::{Argument, Sentence, say, seconds};
 use kraft_state::facts::admin::MAX_REQUESTED;
-use kraft_state::facts::{ChangeSubject, ChangeValue, ClusterChange, VoterChange};
+use kraft_state::facts::{ChangeSubject, ChangeValue, ClientKey, ClusterChange, VoterChange};
 use kraft_state::{
     Author, BrokerChange, BrokerProcess, Change, ElectionRound, GroupChange, MAX_LISTED, RecordedChange, State,
 };
@@ -25,6 +25,7 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
         Group(group, GroupChange::Left(client)) => say!("{client} left group {group}", client, group),
         Group(group, GroupChange::Rebalanced) => say!("Group {group} rebalanced", group),
         Cluster(id) => describe_cluster_change(state.timeline.cluster_changes.get(id)?),
+        TopicRecreated(topic) => say!("Topic {topic} was re-created, so its earlier records are gone", topic),
         VoteRequested(round) => {
             let node = round.candidate;
             let kind = vote_kind(round);
@@ -32,7 +33,9 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
             say!("Node {node} requested {kind}s in epoch {epoch}", node, kind, epoch)
         }
         VoteCast { vote, voter, granted } => describe_vote(vote, voter, granted),
-        LeaderElected { node, epoch, before } => {
+        LeaderElected {
+            node, epoch, before, ..
+        } => {
             let after = before.map(|before| say!(", after node {before}", before));
             say!(
                 "Node {node} is the quorum leader in epoch {epoch}{after}",
@@ -67,7 +70,7 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
 
 /// `Topic orders was deleted by cleanup-job on 10.0.0.7`.
 fn describe_cluster_change(recorded: &RecordedChange) -> Sentence {
-    let author = recorded.author.and_then(describe_author);
+    let author = recorded.author.map(describe_author);
     say!(
         "{change}{author}",
         change = describe_new_value(&recorded.change),
@@ -136,16 +139,12 @@ fn describe_new_value(change: &ClusterChange) -> Sentence {
     }
 }
 
-/// ` by cleanup-job on 10.0.0.7 (user alice)`. Returns `None` if nothing is known about the client.
-fn describe_author(author: Author) -> Option<Sentence> {
-    let client = match (author.client_id, author.host) {
-        (Some(id), Some(host)) => say!("{id} on {host}", id, host),
-        (Some(id), None) => say!("{id}", id),
-        (None, Some(host)) => say!("a client on {host}", host),
-        (None, None) => return Some(say!(" by user {user}", user = author.user?)),
-    };
-    let user = author.user.map(|user| say!(" (user {user})", user));
-    Some(say!(" by {client}{user}", client, user))
+/// ` by cleanup-job on 10.0.0.7 (user alice)`.
+fn describe_author(author: Author) -> Sentence {
+    let ClientKey { host, id } = author.client;
+    let client = id.map_or(Argument::Term("a client"), Argument::Name);
+    let user = Argument::User(author.user);
+    say!(" by {client} on {host}{user}", client, host, user)
 }
 
 fn describe_registration_request(process: &BrokerProcess) -> Sentence {
@@ -218,6 +217,7 @@ fn describe_broker_change(change: BrokerChange) -> Option<Sentence> {
                 epoch
             )
         }
+        NewProcess => say!("has registered again, with a new process"),
         ShutdownRequested => say!("requested a controlled shutdown"),
         ShutdownGranted => say!("was allowed to shut down"),
         Restarted { downtime } => say!("was restarted (down for {seconds} s)", seconds = seconds(downtime)),

@@ -5,11 +5,11 @@ use std::fmt::Write;
 
 use foldhash::{HashMap, HashSet};
 use kraft_diagnosis::{
-    Argument, Certainty, Circumstance, Component, ComponentKind, EntryGroup, EntryState, ExpertTarget, FrameSet,
+    Argument, Certainty, Circumstance, Claim, Component, ComponentKind, EntryGroup, EntryState, ExpertTarget, FrameSet,
     JudgedEpisode, LoggedFinding, Sentence, Status, say,
 };
 use kraft_protocol::bytes::Severity;
-use kraft_protocol::util::{FrameRef, Name, NameKind, NameTable, RedactableText, Timestamp};
+use kraft_protocol::util::{Endpoint, FrameRef, Name, NameKind, NameTable, RedactableText, Timestamp};
 use kraft_state::facts::ClientKey;
 use kraft_state::{ReaderId, State};
 
@@ -69,6 +69,10 @@ pub struct Entry {
     pub errors: Vec<i64>,
     /// The suggested fix. May be empty.
     pub remedy: RedactableText,
+    /// The start of `remedy`, as far as that is only the fixed advice for an error code. It may not apply here, so only a
+    /// verbose text shows it.
+    #[serde(default)]
+    pub generic_remedy: String,
     /// The clients, brokers and nodes that were seen to be affected. There may be others.
     pub who: Vec<RedactableText>,
     /// Examples of the affected parties and partitions, and their cluster. Empty if the other texts leave no doubt. For a
@@ -198,11 +202,22 @@ impl Tally {
     fn words_of(&self, explained: &LoggedFinding) -> Sentence {
         let words = explained.finding.text.clone();
         let attempts = u64::from(explained.occurrences.count);
-        if self.count().is_none_or(|count| count == attempts) {
-            return words;
-        }
-        let often = if attempts == 1 { "at least once" } else { "repeatedly" };
-        words.with_value("often", often.into())
+        let occurrences = explained.occurrences;
+        let is_exact = match self.count() {
+            Some(count) => count == attempts,
+            None => occurrences.first.frame <= self.first.frame && occurrences.last.frame >= self.last.frame,
+        };
+        let often = match explained.finding.rule.claim {
+            // These words are also those of a single packet, so they have no count yet. They never say "once", because
+            // the same error may have had a known cause at other times.
+            Claim::ErrorCode if attempts == 1 => return words,
+            Claim::ErrorCode if is_exact => say!(" {times} times", times = Argument::Measure(attempts as i64)).into(),
+            Claim::ErrorCode => " repeatedly".into(),
+            _ if is_exact => return words,
+            _ if attempts == 1 => "at least once".into(),
+            _ => "repeatedly".into(),
+        };
+        words.with_value("often", often)
     }
 }
 
@@ -298,6 +313,7 @@ impl<'a> EntryBuilder<'a> {
             let has_own_cause = entry.cause.as_ref().is_some_and(|it| it.certainty == Certainty::Proven);
             if !(entry.damage && has_own_cause) {
                 entry.remedy = RedactableText::default();
+                entry.generic_remedy.clear();
             }
             entries.push(entry);
         }
@@ -308,8 +324,7 @@ impl<'a> EntryBuilder<'a> {
     pub(crate) fn entry(&self, group: &EntryGroup) -> Entry {
         let names = &self.state.names;
         let main = group.main();
-        let explanation = &main.headline;
-        let parties = affected_parties(group);
+        let parties = affected_parties(group, self.state);
         let tally = Tally::of(group);
         let (mut text, cause) = self.text_and_cause(main, &parties, &tally);
         let mut remedy = self.remedy(&main.headline);
@@ -321,14 +336,14 @@ impl<'a> EntryBuilder<'a> {
         let state = group.state();
         Entry {
             number: group.number,
-            rule: RuleName::of_entry(explanation.finding.rule.info.name),
+            rule: RuleName::of_entry(main.headline.finding.rule.info.name),
             symptom: RuleName::of_entry(main.episode.failure.symptom.info.name),
             component: ComponentName {
                 kind: main.component.kind(),
                 name: text_of(main.component.name(), self.state),
             },
             severity: severity_of(main),
-            certainty: explanation.finding.certainty(),
+            certainty: main.headline.finding.certainty(),
             text,
             cause,
             state,
@@ -341,6 +356,7 @@ impl<'a> EntryBuilder<'a> {
             damage: group.members.iter().any(|member| member.is_damage()),
             errors: distinct_errors(group),
             remedy,
+            generic_remedy: generic_remedy(&main.headline, names),
             who: parties
                 .iter()
                 .map(|who| build_text(|out| write_who(*who, names, out)))
@@ -383,8 +399,7 @@ impl<'a> EntryBuilder<'a> {
             RedactableText::default()
         };
         let mut statement = headline.clone();
-        let mut words = tally.words_of(&main.headline);
-        words.name_hosts(self.state);
+        let words = tally.words_of(&main.headline).with_server_names(self.state);
         words.write(names, &mut headline);
         let Some(symptom) = main.explained_symptom() else {
             return (headline.compact(), None);
@@ -396,8 +411,7 @@ impl<'a> EntryBuilder<'a> {
             certainty: main.headline.finding.certainty(),
         };
         let mut text = label_of(symptom);
-        let mut seen = tally.words_of(symptom);
-        seen.name_hosts(self.state);
+        let seen = tally.words_of(symptom).with_server_names(self.state);
         seen.write(names, &mut text);
         (text.compact(), Some(cause))
     }
@@ -406,28 +420,32 @@ impl<'a> EntryBuilder<'a> {
     fn describe_slow_servers(&self, group: &EntryGroup) -> Option<RedactableText> {
         let mut peaks = BTreeMap::new();
         for member in group.members.iter().filter(|member| member.is_bare_slowness()) {
-            let peak = peaks.entry(member.server()?).or_default();
-            *peak = member.episode.failure.peak.max(*peak);
+            let server = member.server()?;
+            let own = (member.episode.failure.peak, server);
+            // A node counts once, with its slowest listener.
+            let node = self.state.responder_at(server);
+            let key = (node, node.map_or(server, |_| Endpoint::host_only(server.host)));
+            let slowest = peaks.entry(key).or_insert(own);
+            *slowest = own.max(*slowest);
         }
         let count = peaks.len();
         if count < 2 {
             return None;
         }
         let mut text = RedactableText::from(format!("Requests to {count} servers are slow: responses take up to"));
-        for (index, (server, peak)) in (1..).zip(peaks) {
+        for (index, (peak, server)) in (1..).zip(peaks.into_values()) {
             let separator = match index {
                 1 => "",
                 _ if index == count => " and",
                 _ => ",",
             };
-            let mut words = say!(
+            let words = say!(
                 "{separator} {peak} at {server}",
                 separator,
                 peak = Argument::Time(peak),
                 server
             );
-            words.name_hosts(self.state);
-            words.write(&self.state.names, &mut text);
+            words.with_server_names(self.state).write(&self.state.names, &mut text);
         }
         Some(text)
     }
@@ -482,6 +500,15 @@ impl<'a> EntryBuilder<'a> {
     }
 }
 
+/// The remedy of a finding if it is only the fixed advice for an error code, or else an empty text.
+fn generic_remedy(logged: &LoggedFinding, names: &NameTable) -> String {
+    let mut text = String::new();
+    if logged.has_generic_remedy() {
+        logged.finding.remedy.write(names, &mut text);
+    }
+    text
+}
+
 /// The severity of the entry that has this main problem.
 fn severity_of(main: &JudgedEpisode) -> Severity {
     let of_rule = main.headline.finding.rule.info.severity;
@@ -494,7 +521,7 @@ fn severity_of(main: &JudgedEpisode) -> Severity {
 }
 
 /// The parties of the problems of a group, without duplicates.
-fn affected_parties(group: &EntryGroup) -> Vec<Component> {
+fn affected_parties(group: &EntryGroup, state: &State) -> Vec<Component> {
     // A finding may explain several symptoms.
     let mut findings = HashSet::default();
     let headlines = group.members.iter().map(|member| &member.headline);
@@ -504,6 +531,8 @@ fn affected_parties(group: &EntryGroup) -> Vec<Component> {
     let mut has_quorum = false;
     let mut parties = Vec::new();
     for who in distinct.flat_map(|headline| headline.affected()) {
+        let node = who.client().and_then(|client| state.node_of_client(client));
+        let who = node.map_or(who, |node| Component::of_node(node, state));
         // A broker is listed only once, even if it also appears as a quorum node or as the replica of many partitions.
         let is_new = match who.node_id() {
             Some(id) => known_nodes.insert(id),

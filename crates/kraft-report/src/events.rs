@@ -5,16 +5,16 @@ use foldhash::fast::RandomState;
 use foldhash::{HashMap, HashSet};
 use hashlink::LinkedHashSet;
 use kraft_analysis::Analysis;
-use kraft_diagnosis::checks::{BROKER_FENCED, BROKER_UNREGISTERED};
+use kraft_diagnosis::checks::{BROKER_FENCED, BROKER_UNREGISTERED, RETRIABLE_ERROR};
 use kraft_diagnosis::{
-    Claim, Component, ComponentKind, Diagnosis, EntryGroup, Evidence, ExpertItem, ExpertLog, ExpertTarget,
+    Argument, Claim, Component, ComponentKind, Diagnosis, EntryGroup, Evidence, ExpertItem, ExpertLog, ExpertTarget,
     LoggedFinding, Sentence, hash_of, say,
 };
 use kraft_protocol::bytes::Severity;
 use kraft_protocol::util::{Cache, FindingId, FrameRef, OrderBy, PduId, RedactableText, Timestamp};
-use kraft_state::facts::redirects::REDIRECTS;
-use kraft_state::facts::{ClientKey, TopicPartition};
-use kraft_state::thresholds::STALE;
+use kraft_state::facts::TopicPartition;
+use kraft_state::facts::redirects::{PASSING_ERRORS, REDIRECTS};
+use kraft_state::thresholds::{MIN_SUSTAINED_TIME, STALE};
 use kraft_state::{BrokerChange, Change, ChangeId, MAX_CLUSTER_CHANGES, NodeId, Occurrences, RecordedChange, State};
 use smallvec::{SmallVec, smallvec};
 
@@ -35,7 +35,7 @@ const MAX_EVENTS: usize = 5_000;
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 #[non_exhaustive]
 pub struct Event {
-    /// The time of the first occurrence.
+    /// The time of the first occurrence. For a record of the metadata log, this is its timestamp, and not that of its frame.
     pub time: Timestamp,
     /// The frame of the first occurrence.
     pub frame: u32,
@@ -66,9 +66,11 @@ pub enum Importance {
     Cluster,
     /// An administrative change.
     Administrative,
-    /// The fencing or the removal of a broker, which explains changes of leaders and ISRs.
+    /// A new quorum leader, a rejected broker, or a re-created topic. From this rank on, events are in a brief report.
+    Major,
+    /// The fencing of a broker, which explains changes of leaders and ISRs.
     Fencing,
-    /// A planned restart of a broker, which explains many other events.
+    /// The restart of a broker, which explains many other events.
     Restart,
 }
 
@@ -76,7 +78,7 @@ pub enum Importance {
 pub(crate) type ShownEvent<'a> = (&'a Event, &'a str);
 
 /// Splits events into the `limit` most important ones, and the others. Among equals, the latest are kept. Both parts stay
-/// in capture order.
+/// in their order.
 pub(crate) fn split_by_importance<'a>(events: &[ShownEvent<'a>], limit: usize) -> [Vec<ShownEvent<'a>>; 2] {
     let mut others: Vec<(usize, ShownEvent)> = events.iter().copied().enumerate().collect();
     others.order_by(|(_, (event, _))| event.importance);
@@ -109,7 +111,7 @@ impl EntryDigest {
 
 /// The events for a report.
 pub(crate) struct EventList {
-    /// The events, sorted by their first frame.
+    /// The events, sorted by their time.
     pub(crate) events: Vec<Event>,
     /// The number of further events that were evicted.
     pub(crate) evicted: u64,
@@ -188,11 +190,33 @@ impl EventKey {
 struct PendingEvent {
     source: EventSource,
     occurrences: Occurrences,
-    /// Whether the event fences a broker that is fenced already.
-    is_second_fencing: bool,
+    /// For a fencing: what has followed.
+    fencing: Option<Fencing>,
+    /// Whether each occurrence is an error that healthy clients retry, and none has lasted. Such an event is not shown.
+    is_brief_retry: bool,
+}
+
+/// What is known about the fencing of a broker.
+#[derive(Clone, Copy, Debug)]
+enum Fencing {
+    /// The broker was not seen to be unfenced.
+    Open,
+    /// The broker was unfenced at this time.
+    EndedAt(Timestamp),
+    /// Another event says it: the broker was fenced already, or this is a step of a planned restart.
+    Told,
 }
 
 impl PendingEvent {
+    const fn new(source: EventSource, occurrences: Occurrences) -> PendingEvent {
+        PendingEvent {
+            source,
+            occurrences,
+            fencing: None,
+            is_brief_retry: false,
+        }
+    }
+
     /// Whether the finding with the words of the event was evicted.
     fn lacks_finding(&self, log: &ExpertLog) -> bool {
         matches!(self.source, EventSource::Finding(id) | EventSource::Recovered(id) if log.get(id).is_none())
@@ -212,6 +236,10 @@ impl PendingEvent {
                 Some(recorded) => labels_of_change(recorded, analysis.state()),
                 None => SmallVec::new(),
             },
+            EventSource::Change {
+                change: Change::TopicRecreated(topic),
+                ..
+            } => smallvec![Labels::default().with_topic(topic, analysis.state())],
             EventSource::Change { .. } | EventSource::Hidden => smallvec![Labels::default()],
             EventSource::Finding(id) | EventSource::Recovered(id) => match analysis.engine().log.get(id) {
                 Some(finding) => Labels::of_finding(finding, finding.origin.component, analysis.state()),
@@ -223,7 +251,8 @@ impl PendingEvent {
     fn importance(&self, analysis: &Analysis) -> Importance {
         let state = analysis.state();
         let change = match self.source {
-            _ if self.is_second_fencing => return Importance::Routine,
+            _ if matches!(self.fencing, Some(Fencing::Told)) => return Importance::Routine,
+            _ if self.fencing.is_some() => return Importance::Fencing,
             EventSource::Change { change, .. } => change,
             EventSource::Finding(id) | EventSource::Recovered(id) => {
                 let finding = analysis.engine().log.get(id);
@@ -241,8 +270,10 @@ impl PendingEvent {
             | Change::VoteCast { .. }
             | Change::FetchStarted { .. }
             | Change::Broker(_, BrokerChange::FirstHeartbeat { .. }) => Importance::Routine,
-            Change::Broker(_, BrokerChange::Fenced) => Importance::Fencing,
-            Change::Broker(_, BrokerChange::Restarted { .. }) => Importance::Restart,
+            Change::Broker(_, BrokerChange::Restarted { .. } | BrokerChange::NewProcess) => Importance::Restart,
+            Change::LeaderElected { is_new: true, .. }
+            | Change::RegistrationRejected { .. }
+            | Change::TopicRecreated(_) => Importance::Major,
             _ => Importance::Cluster,
         }
     }
@@ -250,7 +281,7 @@ impl PendingEvent {
     /// Returns `None` if the event is hidden or outside of `scope`, or if the data for its text was evicted.
     fn render(&self, analysis: &Analysis, scope: &Scope, entries: &EntryDigest) -> Option<Event> {
         let labels = self.labels(analysis);
-        if !labels.iter().any(|labels| scope.contains(*labels)) {
+        if self.is_brief_retry || !labels.iter().any(|labels| scope.contains(*labels)) {
             return None;
         }
         let names = &analysis.state().names;
@@ -260,6 +291,10 @@ impl PendingEvent {
                 folded.write(names, &mut text);
             }
         }
+        if let Some(Fencing::EndedAt(time)) = self.fencing {
+            let after = Argument::Time(time - self.occurrences.first.time);
+            say!("; it was unfenced {after} later", after).write(names, &mut text);
+        }
         let summary_length = text.len();
         let mut is_told = false;
         if let Some(logged) = logged {
@@ -267,7 +302,9 @@ impl PendingEvent {
                 EventSource::Change { .. } => logged.finding.text.write_next(names, &mut text),
                 _ => is_told = entries.findings.contains(&hash_of(EventKey::for_finding(logged))),
             }
-            logged.finding.remedy.write_next(names, &mut text);
+            if !logged.has_generic_remedy() {
+                logged.finding.remedy.write_next(names, &mut text);
+            }
         }
         Some(Event {
             importance: self.importance(analysis),
@@ -284,8 +321,8 @@ impl PendingEvent {
 fn importance_of_finding(logged: &LoggedFinding) -> Importance {
     let origin = &logged.origin;
     let is_redirect = origin.attributes.error.is_some_and(|code| REDIRECTS.contains(&code));
-    if [&BROKER_FENCED, &BROKER_UNREGISTERED].contains(&logged.finding.rule) {
-        Importance::Fencing
+    if *logged.finding.rule == BROKER_UNREGISTERED {
+        Importance::Administrative
     } else if logged.finding.rule.claim == Claim::ErrorCode
         && (is_redirect || logged.finding.rule.info.severity <= Severity::Note)
     {
@@ -307,14 +344,9 @@ fn labels_of_change(recorded: &RecordedChange, state: &State) -> SmallVec<[Label
     if let Some(target) = subject.target() {
         own = own.with_topic(target.topic, state);
     }
-    let author = recorded.author.and_then(|author| {
-        Some(ClientKey {
-            host: author.host?,
-            id: author.client_id,
-        })
-    });
-    author
-        .map(|client| own.with_client(client))
+    recorded
+        .author
+        .map(|author| own.with_client(author.client))
         .into_iter()
         .chain([own])
         .collect()
@@ -335,9 +367,8 @@ pub(crate) struct EventLog {
     /// The events that were already counted for the current PDU. A finding counts once per PDU, even if all its
     /// partitions have that finding.
     counted_in_pdu: HashSet<EventKey>,
-    /// The brokers that a record has fenced. After a controlled shutdown, the broker is fenced a second time
-    /// when its session expires.
-    fenced_brokers: Cache<NodeId, (), MAX_EVENTS>,
+    /// The event with which each fenced broker was fenced.
+    fenced_brokers: Cache<NodeId, EventKey, MAX_EVENTS>,
     last_serial: u64,
 }
 
@@ -351,23 +382,30 @@ impl EventLog {
         let mut rejection_reason = None;
         let mut listed = Vec::new();
         self.counted_in_pdu.clear();
-        for (id, change) in analysis.state().timeline.changes.caused_by(pdu.id) {
-            if let Some(broker) = unfenced_broker(change) {
-                self.fenced_brokers
-                    .remove(&analysis.state().cluster_at(pdu.server).node(broker));
-            }
+        let changes = &analysis.state().timeline.changes;
+        for (id, change) in changes.caused_by(pdu.id) {
+            let time = changes.time_of(id).unwrap_or(frame.time);
+            let at = FrameRef { time, ..frame };
+            let mut key = EventKey::Change(id);
+            let mut is_fencing = matches!(change, Change::Broker(_, BrokerChange::Fenced));
             if let Change::RegistrationRejected { .. } = change {
                 rejection_reason = findings.iter().find(|finding| finding.is_reason());
                 self.add_rejection(id, change, rejection_reason.map(|item| item.finding), pdu, log);
             } else if let Some(index) = finding_of_record(change, findings, &listed, log) {
-                self.add_finding(findings[index].finding, frame, log);
+                key = self.unique_key();
+                self.record(key, EventSource::Finding(findings[index].finding), at);
+                is_fencing = *findings[index].rule == BROKER_FENCED;
                 listed.push(index);
             } else {
-                self.record(
-                    EventKey::Change(id),
-                    EventSource::Change { change, reason: None },
-                    frame,
-                );
+                self.record(key, EventSource::Change { change, reason: None }, at);
+            }
+            if let Change::Broker(broker, change) = change {
+                let broker = analysis.state().cluster_at(pdu.server).node(broker);
+                if is_fencing {
+                    self.begin_fencing(broker, key);
+                } else {
+                    self.end_fencing(broker, change, time);
+                }
             }
         }
 
@@ -411,7 +449,7 @@ impl EventLog {
             .chain(self.cluster_changes.in_order())
             .chain(&unfolded);
         let mut pending: Vec<&PendingEvent> = stores.chain(connection_log.events.in_order()).collect();
-        pending.order_by(|event| event.occurrences.first.frame);
+        pending.order_by(|event| (event.occurrences.first.time, event.occurrences.first.frame));
         let without_words = pending
             .iter()
             .filter(|event| event.lacks_finding(&analysis.engine().log))
@@ -446,11 +484,7 @@ impl EventLog {
 
     /// Counts an occurrence of an event. `source` is used only if the event is new.
     fn record(&mut self, key: EventKey, source: EventSource, frame: FrameRef) -> &mut PendingEvent {
-        let new = || PendingEvent {
-            source,
-            occurrences: Occurrences::empty_at(frame),
-            is_second_fencing: false,
-        };
+        let new = || PendingEvent::new(source, Occurrences::empty_at(frame));
         let event = match source {
             EventSource::Change {
                 change: Change::Cluster(_),
@@ -490,9 +524,9 @@ impl EventLog {
         if !self.counted_in_pdu.insert(key) {
             return;
         }
-        let is_second_fencing = *rule == BROKER_FENCED && self.record_fencing(logged.origin.component);
         let event = self.record(key, EventSource::Finding(finding), frame);
-        event.is_second_fencing = is_second_fencing;
+        let is_first = event.occurrences.count == 1;
+        event.is_brief_retry = (is_first || event.is_brief_retry) && is_brief_retry(logged, frame.time);
         if event.lacks_finding(log) {
             event.source = EventSource::Finding(finding);
         }
@@ -501,12 +535,26 @@ impl EventLog {
         }
     }
 
-    /// Records that a broker is fenced. Returns whether it was already.
-    fn record_fencing(&mut self, broker: Component) -> bool {
-        let Some(node) = broker.node() else { return false };
-        let was_fenced = self.fenced_brokers.get(&node).is_some();
-        self.fenced_brokers.insert(node, ());
-        was_fenced
+    /// Marks the event with this key as a fencing. After a controlled shutdown, a broker is fenced a second time when its
+    /// session expires. Its heartbeats and the metadata log may also show the same fencing.
+    fn begin_fencing(&mut self, broker: NodeId, key: EventKey) {
+        let first = *self.fenced_brokers.get_or_insert_with(broker, || key);
+        if let Some(event) = self.events.get_mut(&key) {
+            event.fencing = Some(if first == key { Fencing::Open } else { Fencing::Told });
+        }
+    }
+
+    /// Adds the end to the fencing of a broker, if a `change` at this time unfences it.
+    fn end_fencing(&mut self, broker: NodeId, change: BrokerChange, time: Timestamp) {
+        let end = match change {
+            BrokerChange::Restarted { .. } => Fencing::Told,
+            BrokerChange::Unfenced | BrokerChange::FencingInLog { is_fenced: false, .. } => Fencing::EndedAt(time),
+            _ => return,
+        };
+        let key = self.fenced_brokers.remove(&broker);
+        if let Some(event) = key.and_then(|key| self.events.get_mut(&key)) {
+            event.fencing = Some(end);
+        }
     }
 
     /// The event key of a finding. The SASL user only becomes part of the key if an existing event with the same text
@@ -536,7 +584,7 @@ impl EventLog {
             let Some(problem) = log.get(id) else {
                 continue;
             };
-            if targets.insert(problem.origin.attributes.target) {
+            if !is_brief_retry(problem, pdu.frame_ref.time) && targets.insert(problem.origin.attributes.target) {
                 let key = self.unique_key();
                 self.record(key, EventSource::Recovered(id), pdu.frame_ref);
             }
@@ -631,24 +679,22 @@ fn unfolded_changes(selection: &Selection, state: &State) -> Vec<PendingEvent> {
         .cluster_changes
         .folded()
         .filter(|(_, at)| selection.contains(at.pdu));
-    let events = folded.map(|(id, at)| PendingEvent {
-        source: EventSource::Change {
-            change: Change::Cluster(id),
-            reason: None,
-        },
-        occurrences: Occurrences::once(at.frame_ref()),
-        is_second_fencing: false,
+    let events = folded.map(|(id, at)| {
+        let change = Change::Cluster(id);
+        PendingEvent::new(
+            EventSource::Change { change, reason: None },
+            Occurrences::once(at.frame_ref()),
+        )
     });
     events.collect()
 }
 
-/// The broker id, if the change shows that a broker is unfenced or has restarted.
-const fn unfenced_broker(change: Change) -> Option<i32> {
-    use BrokerChange::{FencingInLog, Restarted, Unfenced};
-    match change {
-        Change::Broker(id, Unfenced | Restarted { .. } | FencingInLog { is_fenced: false, .. }) => Some(id),
-        _ => None,
-    }
+/// Whether a finding only repeats an error that healthy clients get all the time, and has not lasted for long by `now`.
+fn is_brief_retry(logged: &LoggedFinding, now: Timestamp) -> bool {
+    let error = logged.origin.attributes.error;
+    *logged.finding.rule == RETRIABLE_ERROR
+        && error.is_some_and(|code| REDIRECTS.contains(&code) || PASSING_ERRORS.contains(&code))
+        && now - logged.occurrences.first.time < MIN_SUSTAINED_TIME
 }
 
 /// The index of the first finding that is not `listed` yet and describes the metadata record of a change. The finding has more
@@ -685,7 +731,8 @@ fn summarize(
         EventSource::Finding(id) => {
             let logged = find(id)?;
             text.text = prefix(logged);
-            logged.finding.text.write(&state.names, &mut text);
+            let words = logged.finding.text.with_server_names(state);
+            words.write(&state.names, &mut text);
             Some((text, Some(logged)))
         }
         EventSource::Recovered(id) => {

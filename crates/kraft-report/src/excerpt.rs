@@ -71,7 +71,7 @@ const EXCERPTS: &[Excerpt] = &[
         section: "groups",
         sorted_by: Some("Lag"),
         main: &["Group", "Cluster", "Status", "State", "Lag"],
-        further: &["Lag known in", "Partitions", "Members", "Rebalances", "Protocol", "Assignor"],
+        further: &["Lag known in", "Partitions", "Members seen", "Rebalances", "Protocol", "Assignor"],
         verbose: &["Generation", "Coordinator"],
     },
     Excerpt {
@@ -147,8 +147,8 @@ const EXCERPTS: &[Excerpt] = &[
     Excerpt {
         section: "latency",
         sorted_by: Some("Requests"),
-        main: &["Client", "Broker", "Role", "Requests"],
-        further: &["Main phases", "Service time", "Queue time", "RTT"],
+        main: &["Client", "Broker", "Role", "Requests", "Main phases"],
+        further: &["Service time", "Queue time", "RTT"],
         verbose: &[],
     },
     Excerpt {

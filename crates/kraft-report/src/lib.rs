@@ -112,7 +112,7 @@ pub struct Report {
     pub components: ComponentCounts,
     /// The parts of the capture that could not be read. They may hide a problem, or make counts too low.
     pub not_read: Vec<NotRead>,
-    /// The events, in capture order.
+    /// The events, in the order of time.
     pub events: Vec<Event>,
     /// The rows of the tables, by their names in JSON: `report.tables["topics"][0]["topic"] == "orders"`.
     pub tables: BTreeMap<String, Vec<Cells>>,

@@ -4,6 +4,7 @@ use foldhash::{HashMap, HashSet};
 use kraft_diagnosis::Status;
 use kraft_protocol::summary::METADATA_TOPIC;
 use kraft_protocol::util::OrderBy;
+use kraft_state::QuorumRole;
 
 use super::Report;
 use super::cell::{Cell, Cells};
@@ -124,6 +125,20 @@ impl Report {
     /// The rows of a section. There are none if the report lacks it.
     pub(crate) fn rows_of(&self, section: &str) -> &[Cells] {
         self.tables.get(section).map_or(&[], Vec::as_slice)
+    }
+
+    /// The numbers of brokers and of controllers in their tables, each with its noun. A combined node counts as both.
+    pub(crate) fn count_nodes(&self) -> [(usize, &'static str); 2] {
+        let count = |rows: &mut dyn Iterator<Item = &Cells>, id| {
+            HashSet::from_iter(rows.map(|row| (row.number(id), row.text("cluster").map(str::to_owned)))).len()
+        };
+        let may_be_broker = [QuorumRole::Observer, QuorumRole::Replica].map(|role| Some(role.name()));
+        let quorum = self.rows_of("quorum").iter();
+        let mut controllers = quorum.filter(|row| !may_be_broker.contains(&row.text("state")));
+        [
+            (count(&mut self.rows_of("brokers").iter(), "broker"), "broker"),
+            (count(&mut controllers, "node"), "controller"),
+        ]
     }
 
     /// The number of clients in the table of producers or consumers whose last request has succeeded, and that have not gone.

@@ -541,6 +541,7 @@ pub(crate) fn json_key(column: &str) -> String {
     // These keys are older than their headings, and scripts rely on them.
     let column = match column {
         "Acked" => "Acknowledged",
+        "Members seen" => "Members",
         "Section" => "Status",
         STATUS_COLUMN => "Entry",
         "Bytes in" => "Bytes produced",

@@ -4,7 +4,7 @@
 //! name table, and from then on, messages with that id are read as if they had the name.
 
 use kraft_protocol::bytes::StructView;
-use kraft_protocol::util::{NameKind, PduId};
+use kraft_protocol::util::{NameKind, PduId, PduRef};
 use kraft_protocol::views::{TopicNamingResponse, View};
 
 use super::partition::producer_account::ProducerAccount;
@@ -20,7 +20,7 @@ const PROMPT_MERGES: u32 = 1000;
 const PDUS_PER_MERGE: u32 = 1000;
 
 /// Records the names that a message gives to topic ids, if it has any.
-pub(crate) fn record_topic_names(message: StructView, pdu: PduId, state: &mut State) {
+pub(crate) fn record_topic_names(message: StructView, at: PduRef, state: &mut State) {
     let Some(response) = message.cast::<TopicNamingResponse>() else {
         return;
     };
@@ -32,18 +32,17 @@ pub(crate) fn record_topic_names(message: StructView, pdu: PduId, state: &mut St
         if id == [0; 16] {
             continue;
         }
-        state.names.record_topic_name(id, topic, pdu);
-        state.partitions.lifetimes.record_id(topic, id, state.now);
+        state.names.record_topic_name(id, topic, at.pdu);
+        state.record_topic_id(topic, id, at);
     }
 }
 
-/// Moves the state that is stored under the placeholders of newly named topic ids to the topic names. The merge is
-/// postponed if there have been too many merges for the number of PDUs up to `current`.
+/// Moves the state that is stored under the placeholders of newly named topic ids to the topic names, and drops that of
+/// re-created topics. The merge is postponed if there have been too many merges for the number of PDUs up to `current`.
 #[inline]
 pub(crate) fn merge_named_topics(current: PduId, state: &mut State) {
-    if !state.names.has_newly_named_topics
-        || state.partitions.topic_merges >= PROMPT_MERGES + current.0 / PDUS_PER_MERGE
-    {
+    let is_due = state.names.has_newly_named_topics || !state.partitions.lifetimes.recreated.is_empty();
+    if !is_due || state.partitions.topic_merges >= PROMPT_MERGES + current.0 / PDUS_PER_MERGE {
         return;
     }
     state.names.has_newly_named_topics = false;
@@ -52,6 +51,7 @@ pub(crate) fn merge_named_topics(current: PduId, state: &mut State) {
     merge_partitions(state);
     state.groups.name_topics(&state.names);
     state.timeline.cluster_changes.name_topics(&state.names);
+    state.forget_recreated_topics();
     state.transitions.push(Transition::TopicsNamed);
 }
 

@@ -11,7 +11,7 @@ use crate::client::update_client;
 use crate::cluster::{update_broker, update_log, update_quorum};
 use crate::connection::update_session;
 use crate::facts::group::described_groups;
-use crate::facts::redirects::{NOT_COORDINATOR, NOT_LEADER};
+use crate::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, leader_address};
 use crate::facts::{
     Facts, IsrUpdate, MessageContent, OffsetCommit, PendingCommit, ProduceInfo, RequestInfo, ResponseError, admin,
 };
@@ -52,7 +52,7 @@ pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     }
     let is_transfer = facts.kind.key == PRODUCE_REQUEST.key || is_fetch_api(facts.kind.key);
     if is_transfer && facts.direction == Direction::Response && !facts.is_too_late {
-        state.clients.all.entry(facts.client).has_transfer_error = Some(!facts.errors.errors.is_empty());
+        apply_transfer_result(facts, state);
     }
     state.record_deletions(facts);
 
@@ -81,6 +81,17 @@ pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     update_log::on_message(facts, state);
     merge_named_topics(facts.id, state);
     info
+}
+
+/// Records whether a response to a Produce or Fetch request has an error, and where it sends its client.
+fn apply_transfer_result(facts: &Facts, state: &mut State) {
+    let client = state.clients.all.entry(facts.client);
+    let has_error = !facts.errors.errors.is_empty();
+    client.has_transfer_error = Some(has_error);
+    if has_error {
+        let address = leader_address(facts.message, &state.names);
+        client.leader_address = address.map(|address| (address, facts.frame)).or(client.leader_address);
+    }
 }
 
 /// Records that the server of a response is not, or no longer, the leader of a partition or the coordinator of a group.

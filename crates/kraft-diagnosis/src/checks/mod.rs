@@ -31,6 +31,7 @@ pub use endpoint::unidentified::{PORT_ASSUMED, UNKNOWN_TLS};
 pub use latency::is_held_up;
 pub use protocol::batches::BatchChecker;
 pub use protocol::context::CheckedPdu;
+pub use request::unexplained::RETRIABLE_ERROR;
 pub use words::{change_subject, counted};
 
 use kraft_protocol::util::{ConnectionId, Direction, PduId};

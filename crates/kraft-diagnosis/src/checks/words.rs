@@ -37,13 +37,9 @@ pub(super) fn super_user(context: &Context) -> Sentence {
 pub(super) fn listed(items: &[Sentence]) -> Sentence {
     const MAX_LISTED: usize = 5;
 
-    let mut list = say!("");
-    for (index, item) in items.iter().enumerate().take(MAX_LISTED) {
-        let separator = match index {
-            0 => "",
-            _ if index + 1 == items.len() => " and ",
-            _ => ", ",
-        };
+    let mut list = items.first().map_or(say!(""), Sentence::clone);
+    for (index, item) in items.iter().enumerate().take(MAX_LISTED).skip(1) {
+        let separator = if index + 1 == items.len() { " and " } else { ", " };
         list = say!("{list}{separator}{item}", list, separator, item = item.clone());
     }
     if items.len() > MAX_LISTED {

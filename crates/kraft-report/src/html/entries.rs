@@ -96,7 +96,7 @@ fn entry(
             }
             p.cause { (limits.truncate(&entry.title())) }
             dl.labeled {
-                @for (label, text) in entry.lines(time_format, limits.entries, "See the JSON report") {
+                @for (label, text) in entry.lines(time_format, limits.entries, " See the JSON report.", false) {
                     dt { (label.text()) }
                     @if label == Label::Packets {
                         dd.faint { code { (limits.truncate(&text)) } " (rule " (limits.truncate(&entry.rule)) ")" }

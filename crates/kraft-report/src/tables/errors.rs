@@ -28,7 +28,7 @@ const MAX_ERROR_ROWS: usize = 2000;
 /// Identifies the responses that one row counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct ErrorRowKey {
-    /// For a forwarded request: the client id of the original sender, and the host of the broker.
+    /// For a forwarded request: the original sender.
     client: ClientKey,
     /// The broker that has forwarded the request in an Envelope.
     forwarded_by: Option<ClientKey>,
@@ -53,6 +53,7 @@ impl ErrorRowKey {
         if let Some(header) = response.forwarded {
             key.forwarded_by = Some(response.client);
             key.client.id = header.client_id;
+            key.client.host = header.client_host;
             (key.api, _) = header.api;
         }
         Some(key)

@@ -46,12 +46,12 @@ impl Row for GroupRow {
         named("Group", |row, _| Some(row.group.into())),
         status(),
         report_section(),
-        word("State", |row, state| Some(row.membership(state)?.state.name())),
+        word("State", GroupRow::state_name),
         problem(),
         word("Protocol", |row, state| row.group(state)?.protocol),
         named("Assignor", |row, state| Some(row.group(state)?.assignor?.into())),
         integer("Generation", |row, state| state.groups.rebalances.generation(row.group)),
-        integer("Members", |row, state| to_integer(row.membership(state)?.members)),
+        integer("Members seen", |row, state| to_integer(row.membership(state)?.members)),
         data("Clients", PLAIN_LIST, GroupRow::clients),
         integer("Rebalances", |row, _| row.rebalances),
         integer("Lag", |row, state| state.lag_of(row.group)),
@@ -122,6 +122,16 @@ impl GroupRow {
             state,
             members: group.live_members(time).count() as u32,
         })
+    }
+
+    /// The state in words. The group may have members outside the capture, so only its description shows that it is empty.
+    fn state_name(&self, state: &State) -> Option<&'static str> {
+        let seen = self.membership(state)?.state;
+        let described = self.group(state)?.description(state.now);
+        if seen == GroupState::Empty && described.is_none_or(|described| described.state != seen) {
+            return Some("no members seen");
+        }
+        Some(seen.name())
     }
 
     fn group<'a>(&self, state: &'a State) -> Option<&'a ConsumerGroup> {

@@ -8,7 +8,6 @@ use kraft_diagnosis::{Certainty, EntryState, error_name};
 use kraft_protocol::util::Timestamp;
 
 use super::lines::{FAINT, INDENT, Lines, NORMAL, Style, TimeFormat, with_full_stop};
-use crate::cell::Cell;
 use crate::entry::{Entry, MAX_LISTED};
 use crate::updates::ProblemUpdate;
 
@@ -59,11 +58,17 @@ impl Entry {
     }
 
     /// The lines below the title that have content. Beyond `max_related`, related entries are only counted, and `more` says
-    /// where they are. Damage is always shown.
-    pub(crate) fn lines(&self, time_format: TimeFormat, max_related: usize, more: &str) -> Vec<LabeledLine> {
+    /// where they are. Damage is always shown, and a [generic remedy](Entry::generic_remedy) only if the text `is_verbose`.
+    pub(crate) fn lines(
+        &self,
+        time_format: TimeFormat,
+        max_related: usize,
+        more: &str,
+        is_verbose: bool,
+    ) -> Vec<LabeledLine> {
         let mut lines = self.explanation();
         lines.push((Label::When, self.when(time_format, "")));
-        lines.extend(self.fix());
+        lines.extend(self.fix(is_verbose));
 
         let mut omitted = 0;
         let telling = self.related.iter().filter(|related| !related.redundant);
@@ -75,7 +80,7 @@ impl Entry {
             }
         }
         if omitted > 0 {
-            lines.push((Label::Related, format!("{omitted} not shown. {more}.")));
+            lines.push((Label::Related, format!("{omitted} not shown.{more}")));
         }
         lines.push((Label::Packets, self.proof_filter.clone()));
         lines
@@ -88,7 +93,7 @@ impl Entry {
         if self.damage && self.text != self.title_words() {
             let _ = write!(line, " {}", with_full_stop(&self.text));
         }
-        if let Some((_, remedy)) = self.fix() {
+        if let Some((_, remedy)) = self.fix(false) {
             let _ = write!(line, " {remedy}");
         }
         line
@@ -117,8 +122,10 @@ impl Entry {
         lines
     }
 
-    fn fix(&self) -> Option<LabeledLine> {
-        (!self.remedy.is_empty()).then(|| (Label::Fix, with_full_stop(&self.remedy)))
+    fn fix(&self, is_verbose: bool) -> Option<LabeledLine> {
+        let hidden = if is_verbose { "" } else { &self.generic_remedy };
+        let remedy = self.remedy.strip_prefix(hidden)?.trim_start_matches(". ");
+        (!remedy.is_empty()).then(|| (Label::Fix, with_full_stop(remedy)))
     }
 
     /// `12:04:21 to 12:05:10`, or `3 periods from 12:04:21 to 12:09:10`.
@@ -145,10 +152,10 @@ impl Entry {
         } else {
             Vec::from_iter(self.periods.iter().map(with_length)).join(", ")
         };
-        let is_symptom_shown = self.cause.is_some() || self.rule == self.symptom;
         if let Some(count @ 2..) = self.count {
-            if !is_symptom_shown || self.values.get("times") != Some(&Cell::Number(count as i64)) {
-                let _ = write!(text, ", {count} times");
+            let times = format!(" {count} times");
+            if !self.text.replace('(', " ").contains(&times) {
+                let _ = write!(text, ",{times}");
             }
         }
         text
@@ -179,7 +186,7 @@ impl Entry {
     /// The title, and the lines that do not refer to the capture, as sentences.
     pub(crate) fn sentences(&self) -> Vec<String> {
         let mut sentences = vec![self.title()];
-        for (label, text) in self.explanation().into_iter().chain(self.fix()) {
+        for (label, text) in self.explanation().into_iter().chain(self.fix(false)) {
             sentences.push(match label {
                 Label::Seen | Label::Fix => text,
                 _ => format!("{}: {}", label.text(), with_full_stop(&text)),
@@ -216,7 +223,7 @@ impl ProblemUpdate {
         let when = (Label::When, entry.when(TimeFormat { has_date: false }, " UTC"));
         let mut labeled = vec![when];
         if !self.is_closed {
-            labeled = [entry.explanation(), labeled, Vec::from_iter(entry.fix())].concat();
+            labeled = [entry.explanation(), labeled, Vec::from_iter(entry.fix(false))].concat();
         }
         entry.add_lines(&labeled, &mut lines);
         lines.write(out)

@@ -26,8 +26,6 @@ const MAX_RELATED_SHOWN: usize = 5;
 const MAX_BRIEF_LINES: usize = 57;
 /// The lines that say how to get the rest of a brief report.
 const POINTER_LINES: usize = 2;
-/// The number of events in a brief report.
-const MAX_BRIEF_EVENTS: usize = 5;
 /// The number of tables that a short overview keeps, however long the entries are.
 const MIN_BRIEF_SECTIONS: usize = 2;
 
@@ -69,8 +67,8 @@ impl EntryList<'_> {
 
 impl Report {
     /// Writes the report as text that fits a screen or two. If there are problems or warnings, the text has these
-    /// entries, what was not read, and the main events of the cluster. Otherwise, it has all entries and a short
-    /// overview. Related entries are only counted, unless they are [damage](Entry::damage).
+    /// entries, and what was not read. Otherwise, it has all entries and a short overview. Its timeline only has
+    /// the [major](Importance::Major) events. Related entries are only counted, unless they are [damage](Entry::damage).
     /// A narrowed report is always [verbose](Report::write_verbose_text).
     ///
     /// # Errors
@@ -83,7 +81,7 @@ impl Report {
         writer.is_brief = true;
         writer.add_verdict(None);
         if self.has_alarms() {
-            writer.add_cluster_events();
+            writer.add_part(writer.timeline_lines());
             writer.add_pointer_to_rest();
         } else {
             writer.add_short_overview();
@@ -128,12 +126,13 @@ impl Report {
         writer.finish()
     }
 
-    /// Like [`write_verbose_text`](Report::write_verbose_text), but without the overview and the events.
+    /// Like [`write_text`](Report::write_text), but without the overview and the events.
     ///
     /// # Errors
     /// Fails if `out` fails.
     pub fn write_verdict(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
         let mut writer = ReportWriter::new(self, style);
+        writer.is_brief = self.narrowed_to.is_none();
         writer.add_verdict(None);
         writer.finish().write(out)
     }
@@ -215,8 +214,13 @@ impl Report {
             "Kafka"
         };
 
+        let nodes = join_counts(&self.count_nodes(), " and ");
+        let has_applications =
+            capture.clients > 0 || capture.records_produced != Some(0) || capture.records_consumed > 0;
         let counts = if capture.messages == 0 {
             pluralize(capture.frames.into(), "frame")
+        } else if !has_applications && !nodes.is_empty() {
+            format!("{nodes} seen")
         } else {
             let participants = join_counts(&[(capture.clients, "client"), (capture.groups, "group")], ", ");
             let comma = if participants.is_empty() { "" } else { ", " };
@@ -238,7 +242,7 @@ impl Report {
         }
     }
 
-    /// Says what the verdict rests on: `Seen working: 2 brokers, 1 group, 3 producers.`
+    /// Says what the verdict rests on: `Seen working: several brokers, 1 group, 3 producers.`
     pub(crate) fn seen_working(&self) -> String {
         let kinds = [
             (ComponentKind::Quorum, "quorum", None),
@@ -263,7 +267,10 @@ impl Report {
             if let Some(table) = table {
                 count = count.min(self.count_working_clients(table));
             }
-            if count > 0 {
+            if kind == ComponentKind::Broker && count > 0 {
+                // Only those are counted whose traffic with a controller is captured, which may be any part of the cluster.
+                parts.push(if count == 1 { "a broker" } else { "several brokers" }.to_owned());
+            } else if count > 0 {
                 let is_partial = table.is_some_and(|table| self.omitted_rows_of(table) > 0);
                 let at_least = if is_partial { "at least " } else { "" };
                 parts.push(format!("{at_least}{}", pluralize(count, singular)));
@@ -377,16 +384,18 @@ impl<'a> ReportWriter<'a> {
             name = format!("{name} of {}", list.entries.len());
         }
         let (max_related, more) = match self.frontend {
-            Frontend::CommandLine if self.is_brief => (0, "Add -v (tshark: -z kraft,report,verbose)"),
-            Frontend::CommandLine => (MAX_ENTRIES_SHOWN, "See --json, or tshark -z kraft,json"),
+            // The last line of a brief report says how to get them.
+            Frontend::CommandLine if self.is_brief => (0, ""),
+            Frontend::CommandLine => (MAX_ENTRIES_SHOWN, " See --json, or tshark -z kraft,json."),
             Frontend::Gui if self.is_selected(entry) => (usize::MAX, ""),
-            Frontend::Gui => (MAX_RELATED_SHOWN, "Select this entry with Next problem"),
+            Frontend::Gui => (MAX_RELATED_SHOWN, " Select this entry with Next problem."),
         };
+        let is_verbose = self.frontend == Frontend::CommandLine && !self.is_brief;
         self.lines.blank_line();
         let title = format!("{name}, {}: {}", entry.state, entry.title());
         self.lines.paragraph(list.color, "", &title);
         entry.add_lines(
-            &entry.lines(self.report.time_format(), max_related, more),
+            &entry.lines(self.report.time_format(), max_related, more, is_verbose),
             &mut self.lines,
         );
     }
@@ -429,41 +438,30 @@ impl<'a> ReportWriter<'a> {
     /// Adds the most telling parts of the tables and of the timeline.
     fn add_overview(&mut self) {
         let overview = self.report.overview(MAX_OVERVIEW_ROWS);
-        self.add_part(self.overview_lines(&overview, MAX_OVERVIEW_ROWS));
+        self.add_part(self.overview_lines(&overview));
     }
 
     /// Adds the overview if it fits into a brief report, and otherwise its main tables with fewer rows.
     fn add_short_overview(&mut self) {
         let room = MAX_BRIEF_LINES.saturating_sub(self.lines.count_at(TABLE_WIDTH));
-        let whole = self.overview_lines(&self.report.overview(MAX_OVERVIEW_ROWS), MAX_OVERVIEW_ROWS);
-        if whole.count() <= room {
+        let whole = self.overview_lines(&self.report.overview(MAX_OVERVIEW_ROWS));
+        if whole.count() + POINTER_LINES <= room {
             self.add_part(whole);
+            let mut events = self.report.events.iter();
+            if events.any(|event| event.importance < Importance::Major) {
+                self.add_pointer_to_rest();
+            }
             return;
         }
 
         let mut overview = self.report.short_overview();
-        let mut short = self.overview_lines(&overview, MAX_BRIEF_EVENTS);
+        let mut short = self.overview_lines(&overview);
         while short.count() + POINTER_LINES > room && overview.len() > MIN_BRIEF_SECTIONS {
             overview.pop();
-            short = self.overview_lines(&overview, MAX_BRIEF_EVENTS);
+            short = self.overview_lines(&overview);
         }
         self.add_part(short);
         self.add_pointer_to_rest();
-    }
-
-    /// Adds the main events of brokers, of the quorum, and of their administrators.
-    fn add_cluster_events(&mut self) {
-        let mut lines = Lines::new(self.overview_style());
-        let mut events = self.report.events_without_repeats();
-        events.retain(|(event, _)| event.importance >= Importance::Cluster);
-        let [shown, others] = split_by_importance(&events, MAX_BRIEF_EVENTS);
-        if !others.is_empty() {
-            lines.line(BOLD, &format!("Cluster events ({} of {})", shown.len(), events.len()));
-        } else if !shown.is_empty() {
-            lines.line(BOLD, "Cluster events");
-        }
-        self.add_event_lines(&shown, &mut lines);
-        self.add_part(lines);
     }
 
     /// Says what a brief report lacks, and how to get it.
@@ -473,9 +471,9 @@ impl<'a> ReportWriter<'a> {
         let rest = if !self.report.has_alarms() {
             "more tables and events".to_owned()
         } else if entries.is_empty() {
-            "the overview".to_owned()
+            "all details and the overview".to_owned()
         } else {
-            format!("{entries} and the overview")
+            format!("all details, {entries} and the overview")
         };
         self.lines.blank_line();
         self.lines.paragraph(
@@ -506,7 +504,7 @@ impl<'a> ReportWriter<'a> {
     }
 
     /// The tables of an overview, and the timeline.
-    fn overview_lines(&self, overview: &[OverviewSection], max_events: usize) -> Lines {
+    fn overview_lines(&self, overview: &[OverviewSection]) -> Lines {
         let mut lines = Lines::new(self.overview_style());
         self.add_overview_heading(overview, &mut lines);
         for section in overview {
@@ -525,7 +523,11 @@ impl<'a> ReportWriter<'a> {
                 add_requests_by_api(&section.rows, &mut lines);
             }
         }
-        self.add_events(max_events, &mut lines);
+        let timeline = self.timeline_lines();
+        if timeline.count() > 0 {
+            lines.blank_line();
+            lines.append(timeline);
+        }
         lines
     }
 
@@ -540,29 +542,31 @@ impl<'a> ReportWriter<'a> {
         }
     }
 
-    /// Adds the most important events.
-    fn add_events(&self, limit: usize, lines: &mut Lines) {
-        let events = self.report.events_without_repeats();
-        let [shown, _] = split_by_importance(&events, limit);
-        if shown.is_empty() {
-            return;
+    /// The summaries of the most important events, under a heading. There are no lines if there is no such event.
+    fn timeline_lines(&self) -> Lines {
+        let mut lines = Lines::new(self.overview_style());
+        let mut events = self.report.events_without_repeats();
+        let total = events.len() as u64 + self.report.omitted_rows_of(EVENTS_TABLE);
+        let mut is_cut = true;
+        if self.is_brief {
+            events.retain(|(event, _)| event.importance >= Importance::Major);
+            is_cut = events.len() > MAX_OVERVIEW_ROWS;
         }
-        lines.blank_line();
+        let [shown, _] = split_by_importance(&events, MAX_OVERVIEW_ROWS);
+        if shown.is_empty() {
+            return lines;
+        }
         lines.line(BOLD, "Timeline");
-        let omitted = (events.len() - shown.len()) as u64 + self.report.omitted_rows_of(EVENTS_TABLE);
-        if omitted > 0 {
+        let omitted = total - shown.len() as u64;
+        if is_cut && omitted > 0 {
             let events = pluralize(omitted, "more event");
             let place = self.place_of_table(EVENTS_TABLE, "Timeline");
             lines.paragraph(FAINT, INDENT, &format!("{events}: {place}"));
         }
-        self.add_event_lines(&shown, lines);
-    }
-
-    /// Adds the summary of each event.
-    fn add_event_lines(&self, events: &[ShownEvent], lines: &mut Lines) {
-        for (event, text) in events {
+        for (event, text) in shown {
             lines.append(event.lines(text, self.report.time_format(), self.overview_style()));
         }
+        lines
     }
 
     /// Returns the lines. If they push the verdict off the screen, it is repeated after them.

@@ -273,7 +273,7 @@ const fn state_after(change: BrokerChange) -> Option<LaneState> {
         Unfenced | FencingInLog { is_fenced: false, .. } => LaneState::Running,
         ShutdownRequested | ShutdownInLog { .. } => LaneState::ShuttingDown,
         ShutdownGranted | UnregisteredInLog { .. } => LaneState::Gone,
-        FirstHeartbeat { .. } | Restarted { .. } | UnchangedInLog => return None,
+        FirstHeartbeat { .. } | NewProcess | Restarted { .. } | UnchangedInLog => return None,
     })
 }
 

@@ -50,7 +50,7 @@ fn beside_a_problem_the_notes_and_the_overview_need_verbose_or_a_name() {
     assert!(brief.starts_with("1 problem.\n"), "{brief}");
     assert_eq!(
         brief.lines().last(),
-        Some("For 1 note and the overview, add -v (tshark: -z kraft,report,verbose).")
+        Some("For all details, 1 note and the overview, add -v (tshark: -z kraft,report,verbose).")
     );
     assert_eq!(
         headings(&verbose(&report)),
@@ -87,10 +87,7 @@ fn related_lines(text: &str) -> Vec<&str> {
 #[test]
 fn related_entries_are_only_counted_without_verbose() {
     let report = kraft_capture::report(in_repository("captures/faults/report-poison-pill.pcap")).expect("a capture");
-    assert_eq!(
-        related_lines(&report.to_string()),
-        ["1 not shown. Add -v (tshark: -z kraft,report,verbose)."]
-    );
+    assert_eq!(related_lines(&report.to_string()), ["1 not shown."]);
     let text = &report.problems[0].related[0].text;
     assert_eq!(
         related_lines(&verbose(&report)),
@@ -104,5 +101,5 @@ fn related_damage_is_shown_without_verbose() {
     let report = kraft_capture::report_from(&capture[..]).expect("a capture");
     expect![[r#"
         15:29:05 to 15:29:35, last seen: Client search-created-api-40 retries without idempotence: its batches for search.created-3 have no producer id, so the broker cannot detect duplicates. Client search-created-api-40 sent 6 records to search.created-3 again although the first attempt may have been appended, so they may be written twice. Enable idempotence (enable.idempotence), and find out why the first attempt was not acknowledged in time.
-        1 not shown. Add -v (tshark: -z kraft,report,verbose)."#]].assert_eq(&related_lines(&report.to_string()).join("\n"));
+        1 not shown."#]].assert_eq(&related_lines(&report.to_string()).join("\n"));
 }

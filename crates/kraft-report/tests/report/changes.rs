@@ -283,7 +283,7 @@ fn the_timeline_has_the_changes_of_an_admin_client() {
 /// The events of a scenario that are no errors and not about the quorum, with `admin` in place of the client and its host.
 fn changes(scenario: &Scenario) -> Vec<String> {
     let mut events = timeline(scenario);
-    events.retain(|event| !event.contains("cannot") && !event.starts_with("Node"));
+    events.retain(|event| !event.contains(" when it tried to ") && !event.starts_with("Node"));
     let without_host = |event: String| match event.split_once(" by admin on ") {
         Some((change, rest)) => format!(
             "{change} by admin{}",

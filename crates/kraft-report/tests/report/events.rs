@@ -8,6 +8,7 @@ use kraft_testing::scenario::{HOST_1, Scenario};
 use kraft_testing::scenes::broker::{exchange_heartbeat, fetch_records, register_broker};
 use kraft_testing::scenes::clients::produce;
 use kraft_testing::scenes::messages::{heartbeat, registration, unfenced};
+use kraft_testing::scenes::progress::NOTHING;
 
 #[test]
 fn the_records_of_one_frame_are_listed_in_their_order() {
@@ -23,21 +24,25 @@ fn the_records_of_one_frame_are_listed_in_their_order() {
     let unfencings: Vec<bool> = events
         .iter()
         .filter(|event| event.frame == last_frame && event.text.contains("fenced"))
-        .map(|event| event.text.contains("unfenced"))
+        .map(|event| event.text.starts_with("Broker 1 was unfenced"))
         .collect();
     assert_eq!(unfencings, [false, false, true, false, true]);
 }
 
 #[test]
-fn the_timeline_shows_how_long_a_moved_partition_was_unavailable() {
-    let mut scenario = Scenario::new();
-    for error in [6, 6, 0, 0] {
-        produce(&mut scenario, error, None);
-        scenario.pause(60);
-    }
+fn the_timeline_shows_how_long_a_moved_partition_was_unavailable_unless_that_was_brief() {
+    let events_with_pause = |millis| {
+        let mut scenario = Scenario::new();
+        for error in [6, 6, 6, 0, 0] {
+            produce(&mut scenario, error, None);
+            scenario.pause(millis);
+        }
+        timeline(&scenario)
+    };
+    assert_eq!(events_with_pause(60), NOTHING);
     assert_eq!(
-        timeline(&scenario)[1..],
-        ["shop can use partition orders-0, 120 ms after the first error"]
+        events_with_pause(3000)[1..],
+        ["shop can use partition orders-0, 9 s after the first error"]
     );
 }
 

@@ -8,7 +8,7 @@ use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{all_captures, in_parallel, name, regression_captures};
 use kraft_testing::files::in_repository;
 use kraft_testing::produce;
-use kraft_testing::reports::{self, verbose};
+use kraft_testing::reports::{self, verbose, verdict_and_entries};
 use kraft_testing::scenario::Scenario;
 use kraft_testing::scenes::progress::{append, report_isr};
 
@@ -49,12 +49,8 @@ fn every_overview_fits_120_columns_and_agrees_with_its_report() {
     in_parallel(&[all_captures(), regression_captures()].concat(), |capture| {
         let report = kraft_capture::report(capture).expect("the bundled capture should be readable");
         let text = verbose(&report);
-        let mut verdict = Vec::new();
-        report
-            .write_verdict(Style::PLAIN, &mut verdict)
-            .expect("writing to a Vec cannot fail");
         let overview = text
-            .strip_prefix(&*String::from_utf8_lossy(&verdict))
+            .strip_prefix(&verdict_and_entries(&report))
             .expect("the verdict comes first");
         // Names are never cut.
         let has_long_name = |line: &str| line.split(' ').any(|word| word.chars().count() > 60);

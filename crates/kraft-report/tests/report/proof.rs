@@ -76,14 +76,15 @@ fn a_wrong_address_shows_who_advertises_it() {
 #[test]
 fn a_rewind_shows_the_higher_commit_and_the_lower_one() {
     expect![[r#"
-        Group thumbnails moved its committed offset for uploads-0 backward 38 times in 57 s, so records may be consumed twice
+        Group thumbnails moved its committed offset for uploads-0 backward repeatedly, so records may be consumed twice
         1551 | Fetch v16 request | Fetch v16 request
         1555 | Fetch v16 response: 1 record of uploads | thumbnails receives records of the affected topic
         1584 | OffsetCommit v9 request, group thumbnails | OffsetCommit v9 request, group thumbnails
         1585 | OffsetCommit v9 response | The group is at offset 111 of uploads-0
         1590 | OffsetCommit v9 request, group thumbnails | OffsetCommit v9 request, group thumbnails
         1591 | OffsetCommit v9 response | The group goes back to offset 102 of uploads-0
-        frame.number in {1555, 1584, 1585, 1590, 1591}"#]].assert_eq(&proof("commit-backwards.pcap.zst"));
+        frame.number in {1555, 1584, 1585, 1590, 1591}"#]]
+    .assert_eq(&proof("commit-backwards.pcap.zst"));
 }
 
 #[test]

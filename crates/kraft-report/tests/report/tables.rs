@@ -499,7 +499,7 @@ fn a_group_has_its_members_but_no_lag_without_a_commit() {
     let columns = [
         "Group",
         "State",
-        "Members",
+        "Members seen",
         "Clients",
         "Rebalances",
         "Lag",

@@ -10,14 +10,15 @@ use kraft_protocol::util::{
 };
 use smallvec::SmallVec;
 
-use crate::State;
 use crate::client::encrypted::EncryptedClients;
 use crate::connection::Connection;
 use crate::connection::parties::ClientRole;
 use crate::connection::usage::Activity;
+use crate::facts::node_id_in;
 use crate::facts::{BrokerList, ClientKey, Library, MemberId, MemberTimeouts};
 use crate::occurrences::{Occurrences, UsualDelay};
 use crate::thresholds::LATE_RESPONSE;
+use crate::{NodeId, State};
 
 /// The maximum number of clients that are stored, and of transactional ids.
 const MAX_CLIENTS: usize = 100_000;
@@ -66,6 +67,8 @@ pub struct Client {
     pub(crate) last_produce: Option<PduRef>,
     /// Whether the last response to a Produce or Fetch request had an error. `None` without such a response.
     pub has_transfer_error: Option<bool>,
+    /// The address of a new leader in the last Produce or Fetch response that had one, and the frame of that response.
+    pub leader_address: Option<(Endpoint, u32)>,
     /// The last PDU that ended a transaction of the client: an EndTxn request or an InitProducerId response.
     pub(crate) transaction_end: PduId,
     /// For a broker: the last request that it forwarded to a controller, if that was rejected.
@@ -431,6 +434,15 @@ impl State {
         }
         let proven = client.and_then(|client| client.role);
         proven.unwrap_or_else(|| ClientRole::of_client_id(key.id, &self.names))
+    }
+
+    /// The broker or controller whose `node.id` is in the id of a client. Returns `None` for an application.
+    pub fn node_of_client(&self, key: ClientKey) -> Option<NodeId> {
+        if self.role_of(key) == ClientRole::Application {
+            return None;
+        }
+        let id = node_id_in(&self.names.bytes(key.id?))?;
+        Some(self.cluster_at(Endpoint::host_only(key.host)).node(id))
     }
 
     /// The library of a client, according to its ApiVersions request or else its client id. If neither tells, it counts

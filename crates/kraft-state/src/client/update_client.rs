@@ -12,7 +12,7 @@ use super::{BootstrapAttempts, RejectedForward, TransactionalProducer};
 use crate::State;
 use crate::facts::{BrokerAddress, BrokerList, Facts, IsrUpdate, RequestInfo, metadata};
 use crate::partition::replicas::{IsrReport, IsrSource};
-use crate::partition::topic::{PERSISTENT_ERRORS, TopicSize, UNKNOWN_TOPIC};
+use crate::partition::topic::{PERSISTENT_ERRORS, UNKNOWN_TOPIC};
 use crate::topic_names::record_topic_names;
 
 /// Applies a request that looks up a topic, a group or a transactional id. Returns the data to keep for its response.
@@ -37,7 +37,7 @@ pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo
 /// Records the names of the topic ids in a response, and that newly created topics are no longer missing.
 /// Does nothing for a message without topic ids.
 pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
-    record_topic_names(facts.message, facts.id, state);
+    record_topic_names(facts.message, facts.pdu_ref(), state);
 
     if facts.kind.id == CREATE_TOPICS_RESPONSE.id && !state.partitions.failing_topics.is_empty() {
         for created in facts
@@ -62,7 +62,9 @@ pub(crate) fn on_metadata_response(facts: &Facts, response: MetadataResponse, st
     count_bootstrap_attempt(facts, state);
     if facts.is_complete {
         record_cluster(facts, response, state);
-        record_topic_sizes(facts, response, state);
+        for (topic, partitions) in Vec::from_iter(metadata::partition_counts(response, &state.names)) {
+            state.record_topic_size(topic, partitions, facts);
+        }
         record_isrs(facts, response, state);
     }
     update_failing_topics(facts, response, state);
@@ -119,22 +121,6 @@ fn record_cluster(facts: &Facts, response: MetadataResponse, state: &mut State) 
         return;
     };
     client.record_cluster_id(cluster, facts.pdu_ref());
-}
-
-/// Records the number of partitions of each topic in a Metadata response.
-fn record_topic_sizes(facts: &Facts, response: MetadataResponse, state: &mut State) {
-    let since = facts.pdu_ref();
-    for (topic, partitions) in metadata::partition_counts(response, &state.names) {
-        let before = state.partitions.topic_sizes.get(&topic).map(|known| known.partitions);
-        if before != Some(partitions) {
-            let size = TopicSize {
-                partitions,
-                since,
-                before,
-            };
-            state.partitions.topic_sizes.insert(topic, size);
-        }
-    }
 }
 
 /// Records the replicas and the ISR of each partition in a Metadata response.

@@ -211,9 +211,15 @@ impl State {
     /// Applies an event to a broker, and records the steps that it has taken.
     fn apply_broker_event(&mut self, node: NodeId, event: BrokerEvent, at: PduRef) {
         let brokers = &mut self.cluster.brokers;
-        let Some(steps) = brokers.all.entry(node).apply(event, at) else {
+        let broker = brokers.all.entry(node);
+        let was_running = broker.seen.is_some() && !broker.is_starting && broker.shutdown_at.is_none();
+        let Some(steps) = broker.apply(event, at) else {
             return;
         };
+        if steps.has_registered && was_running {
+            let change = Change::Broker(node.id, BrokerChange::NewProcess);
+            self.timeline.changes.record(at.pdu, change);
+        }
         if let Some(process) = steps.aborted_start.and_then(|_| brokers.heartbeating_mut(node)) {
             process.stage = Stage::StoppedAtOnce;
         }

@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 
 use crate::facts::{Release, Vote, VoterChange};
 use crate::occurrences::Occurrences;
-use crate::thresholds::{LONG_FETCH_PAUSE, MIN_SUSTAINED_TIME, STOP_AFTER_REMOVAL};
+use crate::thresholds::{LONG_FETCH_PAUSE, MAX_ELECTION_TIME, MIN_SUSTAINED_TIME, STOP_AFTER_REMOVAL};
 use crate::timeline::changes::{Change, ElectionRound};
 
 /// A normal election has fewer rejected votes than this.
@@ -464,6 +464,8 @@ pub struct Quorum {
     /// The nodes that have taken part in elections. Only needed while the voters are unknown.
     electors: SmallVec<[i32; 8]>,
     leaderless: Option<LeaderlessPeriod>,
+    /// The time at which a voter has last kept its leader although a candidate was in a later epoch.
+    candidate_ignored_at: Option<Timestamp>,
     /// The last request for a vote or a pre-vote.
     pub last_vote_request: Option<PduId>,
     /// The first response with UNKNOWN_SERVER_ERROR, as long as no leader is known.
@@ -610,9 +612,16 @@ impl Quorum {
         self.leaderless
     }
 
-    /// Records a message that shows that `epoch` has no leader. Ignored if a later epoch is known to have one.
+    /// Records a message that shows that `epoch` has no leader. Ignored if a later epoch is known to have one, or if
+    /// `epoch` is only that of candidates whom the voters ignore.
     pub(crate) fn record_no_leader(&mut self, epoch: i32, pdu: PduId, time: Timestamp) {
-        if self.leader().is_some_and(|newest| newest.epoch > epoch) {
+        let is_ignoring = self
+            .candidate_ignored_at
+            .is_some_and(|at| time - at < MAX_ELECTION_TIME);
+        if self
+            .leader()
+            .is_some_and(|newest| newest.epoch > epoch || (is_ignoring && newest.epoch < epoch))
+        {
             return;
         }
         let period = self.leaderless.get_or_insert(LeaderlessPeriod {
@@ -622,6 +631,16 @@ impl Quorum {
             last_epoch: epoch,
         });
         period.last_epoch = period.last_epoch.max(epoch);
+    }
+
+    /// Records that a voter names the leader of `epoch` to a candidate of a later one. A voter adopts the epoch of each
+    /// candidate that it takes seriously (`KafkaRaftClient.handleVoteRequest`), so only that candidate lacks a leader.
+    pub(crate) fn record_ignored_candidate(&mut self, epoch: i32, time: Timestamp) {
+        if self.leader().is_some_and(|newest| newest.epoch == epoch) {
+            self.candidate_ignored_at = Some(time);
+            // If that leader was lost in its own epoch, the voter may not have noticed yet.
+            self.leaderless.take_if(|period| period.first_epoch != epoch);
+        }
     }
 
     /// Ends the period without a leader because `epoch` has one, unless a later epoch has begun without one.
@@ -749,6 +768,10 @@ impl Quorums {
     pub(crate) fn record_leader(&mut self, cluster: Name, leader: Leader) -> Option<Change> {
         let quorum = self.get_or_insert(cluster);
         let previous = quorum.leader().map(|previous| previous.node);
+        let is_new = previous.is_some()
+            || quorum
+                .leaderless
+                .is_some_and(|period| period.last_epoch >= leader.epoch);
         if quorum.record_leader(leader) != LeaderUpdate::New {
             return None;
         }
@@ -764,6 +787,7 @@ impl Quorums {
             node: leader.node,
             epoch: leader.epoch,
             before,
+            is_new,
         })
     }
 

@@ -421,9 +421,7 @@ pub(crate) fn on_heartbeat_response(facts: &Facts, response: &HeartbeatResponse,
     let node = state.node_in(request.cluster, request.broker);
     let status = status_in(request, response);
     let broker = state.cluster.brokers.all.entry(node);
-    if let Some(change) = change_to(status, request.epoch, broker) {
-        state.timeline.changes.record(facts.id, Change::Broker(node.id, change));
-    }
+    let change = change_to(status, request.epoch, broker);
 
     if let Some(heartbeat) = &mut broker.heartbeat {
         heartbeat
@@ -452,6 +450,10 @@ pub(crate) fn on_heartbeat_response(facts: &Facts, response: &HeartbeatResponse,
     }
 
     state.apply_broker_event(node, BrokerEvent::Status(status), facts.pdu_ref());
+    // As in the metadata log, a restart comes before the unfencing that completes it.
+    if let Some(change) = change {
+        state.timeline.changes.record(facts.id, Change::Broker(node.id, change));
+    }
     if let Some(process) = state.cluster.brokers.heartbeating_mut(node) {
         process.advance(status, request.wants_fence, facts.now);
     }

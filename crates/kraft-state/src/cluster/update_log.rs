@@ -4,7 +4,7 @@ use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::records::batch_headers;
 use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::{FETCH_RESPONSE, PARTITION_CHANGE_RECORD};
-use kraft_protocol::util::{Name, Timestamp};
+use kraft_protocol::util::{Name, PduRef, Timestamp};
 use kraft_protocol::views::{PartitionChangeRecord, View};
 
 use super::broker::{BrokerStatus, LoggedRegistration};
@@ -41,11 +41,10 @@ fn apply_records(facts: &Facts, live_from: i64, state: &mut State) {
     }
     let cluster = state.cluster_of_log(facts.connection);
     for entry in facts.log {
-        update_cluster(facts, entry, cluster, state);
-
         let is_new = state
             .log(cluster)
             .is_none_or(|log| log.progress.is_new(entry, facts.connection));
+        update_cluster(facts, entry, cluster, is_new, state);
         if is_new {
             infer_session_timeout(facts, entry, cluster, state);
             update_broker_status(facts, entry, cluster, live_from, state);
@@ -72,10 +71,27 @@ impl State {
     }
 }
 
+/// A reference to a `response`, with the timestamp of one of its records. A node fetches them late exactly when it is in
+/// trouble. The controller has its own clock, so a timestamp before the capture or after the response is ignored.
+fn written_at(time_ms: i64, response: &Facts, state: &State) -> PduRef {
+    let mut at = response.pdu_ref();
+    // The timestamp is rounded down, which would put a record before the request that has caused it.
+    let written = Timestamp::from_millis(time_ms.saturating_add(1));
+    if (state.capture.coverage.start..at.time).contains(&written) {
+        at.time = written;
+    }
+    at
+}
+
 /// Applies a record about topics, log directories or the migration from ZooKeeper.
-fn update_cluster(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut State) {
+fn update_cluster(facts: &Facts, entry: &LogEntry, cluster: Name, is_new: bool, state: &mut State) {
     match &entry.record {
-        LogRecord::Topic { name, id } => state.names.record_topic_name(*id, *name, facts.id),
+        LogRecord::Topic { name, id } => {
+            state.names.record_topic_name(*id, *name, facts.id);
+            if is_new && !state.is_replayed(entry, facts) {
+                state.record_topic_id(*name, *id, written_at(entry.time_ms, facts, state));
+            }
+        }
         LogRecord::TopicRemoved { id } => {
             state.partitions.replicas.deleted.insert(*id, ());
         }
@@ -128,13 +144,14 @@ fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, live_fro
     if state.is_replayed(entry, facts) {
         return;
     }
+    let at = written_at(entry.time_ms, facts, state);
     if has_changed || matches!(change, BrokerChange::RegisteredInLog { .. }) {
-        state.timeline.changes.record(facts.id, Change::Broker(id, change));
+        state.timeline.changes.record_at(at, Change::Broker(id, change));
     } else if matches!(status, BrokerStatus::Fenced | BrokerStatus::Gone) {
         state
             .timeline
             .changes
-            .record(facts.id, Change::Broker(id, BrokerChange::UnchangedInLog));
+            .record_at(at, Change::Broker(id, BrokerChange::UnchangedInLog));
     }
 }
 
@@ -253,18 +270,19 @@ fn apply_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State
             record.id == PARTITION_CHANGE_RECORD.id || (is_live && admin::RECORDS.contains(&record.id))
         };
 
+        let at = written_at(batch.max_timestamp().unwrap_or(-1), facts, state);
         let mut changes = Vec::new();
         batch.visit_values(None, |_, value| {
             if let Some(record) = decode_record(value, is_wanted, &mut tape) {
                 match record.cast::<PartitionChangeRecord>() {
-                    Some(change) => apply_partition_change(change, is_live, is_during_shutdown, report, state),
+                    Some(change) => apply_partition_change(change, is_live, is_during_shutdown, report, at, state),
                     None => admin::add_logged(record, &state.names, &mut changes),
                 }
             }
             true
         });
         for change in changes {
-            state.record_cluster_change(change, None, facts.pdu_ref());
+            state.record_cluster_change(change, None, at);
         }
     }
 }
@@ -275,6 +293,7 @@ fn apply_partition_change(
     is_live: bool,
     is_during_shutdown: bool,
     report: IsrReport,
+    written_at: PduRef,
     state: &mut State,
 ) {
     let Some(update) = IsrUpdate::from_record(record) else {
@@ -286,5 +305,5 @@ fn apply_partition_change(
     }
     let mut change = state.partitions.replicas.apply_change(update, report, &state.names);
     change.is_during_shutdown = is_during_shutdown;
-    state.record_partition_change(change, report.at);
+    state.record_partition_change(change, written_at);
 }

@@ -332,7 +332,8 @@ impl QuorumUpdater<'_> {
             connection.parties.nodes.set(facts.id, id);
             connection.session.node = Some(node);
             if content.is_log_response() {
-                self.state.endpoints.servers.all.entry(facts.server).node = Some(id);
+                let server = self.state.endpoints.servers.all.entry(facts.server);
+                server.has_several_nodes |= server.node.replace(id).is_some_and(|earlier| earlier != id);
             }
             if let Some(leader) = self.message.leader {
                 self.node(node).raise_epoch(leader.epoch);
@@ -394,6 +395,9 @@ impl QuorumUpdater<'_> {
         }
         if self.proves_leader_is_running() {
             self.quorum().end_leaderless(leader.epoch);
+        }
+        if matches!(self.request_content(), Some(QuorumContent::VoteRequest(vote)) if vote.epoch > leader.epoch) {
+            self.quorum().record_ignored_candidate(leader.epoch, facts.now);
         }
     }
 

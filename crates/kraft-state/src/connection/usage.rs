@@ -38,6 +38,8 @@ pub struct ConnectionUsage {
     pub activity: Option<Activity>,
     /// Whether the last request gets no response (Produce with `acks=0`).
     pub is_one_way: bool,
+    /// The correlation id of the last request that gets no response.
+    pub last_one_way_id: Option<i32>,
     /// The group that a member has left on this connection, until the next request to join.
     pub left_group: Option<Name>,
     /// The latest consecutive requests to leave a group that gave no reason, from members that may have been in the

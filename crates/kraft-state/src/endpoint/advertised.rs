@@ -16,6 +16,8 @@ const MAX_ADDRESSES: usize = 10_000;
 pub struct AdvertisedListeners {
     /// The id of the broker that advertises each address, and the responses with it.
     brokers: BoundedMap<Endpoint, (i32, Occurrences<PduRef>), MAX_ADDRESSES>,
+    /// The addresses that several brokers have advertised, at the same time or in turn.
+    pub(super) shared: Cache<Endpoint, (), MAX_ADDRESSES>,
     /// For each port that is advertised with a host name instead of an IP address, that name; `None` if there are
     /// several.
     host_name_by_port: Cache<u16, Option<Name>, { 1 << 16 }>,
@@ -87,8 +89,11 @@ impl AdvertisedListeners {
 
         let endpoint = Endpoint { host, port };
         // `get_mut` also marks the address as recently used, which protects it from eviction.
-        if let Some((_, responses)) = self.brokers.get_mut(&endpoint) {
+        if let Some((first, responses)) = self.brokers.get_mut(&endpoint) {
             responses.record(response);
+            if *first != broker {
+                self.shared.insert(endpoint, ());
+            }
             return Some(host);
         }
         self.brokers.insert(endpoint, (broker, Occurrences::once(response)));

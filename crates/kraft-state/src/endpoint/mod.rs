@@ -162,6 +162,21 @@ impl State {
         self.endpoints.servers.only_node_on(address.host)
     }
 
+    /// The id of the broker or controller that has responded at an address. Returns `None` if it is unknown, or if the
+    /// address may be that of several. A broker may advertise an address at which it is not, so that alone does not count.
+    pub fn responder_at(&self, address: Endpoint) -> Option<i32> {
+        let server = self.endpoints.servers.get(address);
+        if server.is_controller {
+            let node = self.cluster.quorum_nodes.get(server.node?)?.node;
+            let is_alone = !server.has_several_nodes && server.voters.is_none_or(|voters| voters == [node; 2]);
+            return is_alone.then_some(node);
+        }
+        if !server.is_broker || self.endpoints.advertised.shared.get(&address).is_some() {
+            return None;
+        }
+        self.node_at(address)
+    }
+
     /// The broker that advertises `server`, to which `client_host` tries to connect. Returns `None` unless the client
     /// may have received the advertised address. This check is needed because an advertised host name matches any IP
     /// address with the same port.

@@ -60,6 +60,8 @@ pub struct Server {
     pub(crate) metadata_cluster: Option<Name>,
     /// The quorum node that last responded from this address.
     pub node: Option<QuorumNodeId>,
+    /// Whether different quorum nodes have responded from this address.
+    pub(crate) has_several_nodes: bool,
     /// The lowest and the highest voter id that requests to this address were meant for.
     pub voters: Option<[i32; 2]>,
 }

@@ -1,9 +1,11 @@
 //! Identifies the client that sends a request.
 
+use std::net::IpAddr;
+
 use kraft_protocol::bytes::StructView;
 use kraft_protocol::util::text::is_plausible_name;
-use kraft_protocol::util::{Name, NameKind, NameTable};
-use kraft_protocol::views::{DefaultPrincipalData, RequestHeader, View};
+use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable};
+use kraft_protocol::views::{DefaultPrincipalData, EnvelopeRequest, RequestHeader, View};
 
 /// Identifies a client by its host and its client id. Many programs share a default id, so the id alone is not enough.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -35,6 +37,13 @@ pub fn raft_node_id(client_id: &[u8]) -> Option<i32> {
     std::str::from_utf8(digits).ok()?.parse().ok()
 }
 
+/// The `node.id` in the client id of a node: `2`, `raft-client-2` or `broker-2-fetcher-0`. Returns `None` for other forms.
+pub(crate) fn node_id_in(client_id: &[u8]) -> Option<i32> {
+    let text = std::str::from_utf8(client_id).ok()?;
+    let digits = text.trim_start_matches("broker-").split('-').next()?;
+    raft_node_id(client_id).or(digits.parse().ok())
+}
+
 /// Whether a client id is one that brokers and controllers use, except to replicate partitions. Towards controllers, a
 /// broker uses its bare `node.id`.
 pub(crate) fn is_node_client_id(name: &[u8]) -> bool {
@@ -53,8 +62,8 @@ fn is_coordinator_client_id(name: &[u8]) -> bool {
 /// The original sender of a request that a broker forwards to the controller in an Envelope (KIP-590).
 #[derive(Clone, Copy, Debug)]
 pub struct ForwardedClient {
-    /// The client id in the header of the forwarded request.
-    pub client_id: Option<Name>,
+    /// The address at which the broker sees the client, and the client id in the header of the forwarded request.
+    pub client: ClientKey,
     /// The name of the principal; `None` if it is anonymous.
     pub user: Option<Name>,
 }
@@ -68,9 +77,22 @@ impl ForwardedClient {
         let user = principal
             .and_then(|principal| principal.name())
             .filter(|user| is_plausible_name(user) && *user != b"ANONYMOUS");
+        let request = envelope.cast::<EnvelopeRequest>();
+        let address = request.and_then(|request| ip_address(request.client_host_address()?.payload()));
         ForwardedClient {
-            client_id: client_id.and_then(|id| intern_client_id(id, names)),
+            client: ClientKey {
+                host: address.map_or(Endpoint::UNKNOWN.host, |address| names.host(address)),
+                id: client_id.and_then(|id| intern_client_id(id, names)),
+            },
             user: user.map(|user| names.intern(NameKind::User, user)),
         }
+    }
+}
+
+/// Reads the 4 or 16 bytes of an IP address.
+fn ip_address(bytes: &[u8]) -> Option<IpAddr> {
+    match <[u8; 4]>::try_from(bytes) {
+        Ok(ipv4) => Some(ipv4.into()),
+        Err(_) => Some(<[u8; 16]>::try_from(bytes).ok()?.into()),
     }
 }

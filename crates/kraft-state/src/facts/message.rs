@@ -132,7 +132,7 @@ pub struct Facts<'a> {
     pub frame: u32,
     /// The connection that carries the message.
     pub connection: ConnectionId,
-    /// The sender of the request. Inside an Envelope, the client id is that of the original sender.
+    /// The sender of the request. Inside an Envelope, this is the original sender.
     pub client: ClientKey,
     /// The SASL user of the client, if it is known.
     pub user: Option<Name>,

@@ -43,7 +43,7 @@ pub use sasl::SaslStep;
 pub use traffic::{BatchCodecs, CountedError, MessageTraffic, ProducedRecords, TopicTraffic, TopicUse};
 pub use versions::{ApiVersions, Release};
 
-pub(crate) use client::{intern_client_id, is_node_client_id, is_replica_fetcher};
+pub(crate) use client::{intern_client_id, is_node_client_id, is_replica_fetcher, node_id_in};
 pub(crate) use fetch::AcquiredRecords;
 pub(crate) use group::{DescribedGroup, LeavingMember};
 pub(crate) use message::PendingCommit;

@@ -1,7 +1,10 @@
-//! The errors with which a broker sends a client to another one, and the leaders that it names then (KIP-951).
+//! The errors that are part of normal operation, such as those with which a broker sends a client to another one, and the
+//! leaders that it names then (KIP-951).
 
+use kraft_protocol::bytes::StructView;
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::views::{RedirectingResponse, redirecting_response};
+use kraft_protocol::util::{Endpoint, NameKind, NameTable};
+use kraft_protocol::views::{RedirectingResponse, View, redirecting_response};
 
 use super::errors::ResponseError;
 
@@ -13,6 +16,18 @@ pub const NOT_COORDINATOR: i64 = code("NOT_COORDINATOR");
 
 /// The errors after which a client looks up the partition leader or the coordinator again, and retries there.
 pub const REDIRECTS: [i64; 3] = [NOT_LEADER, code("FENCED_LEADER_EPOCH"), NOT_COORDINATOR];
+
+/// The error for a batch whose sequence number is not the next one of its producer.
+pub const OUT_OF_ORDER: i64 = code("OUT_OF_ORDER_SEQUENCE_NUMBER");
+
+/// The other errors that healthy clients get all the time, and retry for a moment.
+pub const PASSING_ERRORS: [i64; 5] = [
+    code("CONCURRENT_TRANSACTIONS"),
+    code("UNSTABLE_OFFSET_COMMIT"),
+    code("STALE_MEMBER_EPOCH"),
+    code("FETCH_SESSION_ID_NOT_FOUND"),
+    OUT_OF_ORDER,
+];
 
 /// Whether an error says that a leader or a coordinator cannot serve for now, as when a broker that it needs is missing.
 pub fn is_unavailable(error: i64) -> bool {
@@ -44,6 +59,15 @@ pub fn read<'a>(
 ) -> impl Iterator<Item = Redirect<'a>> {
     let partitions = response.responses().flat_map(|topic| topic.partitions());
     partitions.filter_map(|partition| Redirect::read(partition, errors))
+}
+
+/// The address of the first leader that a Produce or Fetch response names in its NodeEndpoints.
+pub(crate) fn leader_address(response: StructView, names: &NameTable) -> Option<Endpoint> {
+    let leader = response.cast::<RedirectingResponse>()?.node_endpoints().next()?;
+    Some(Endpoint {
+        host: names.intern(NameKind::Host, leader.host()?),
+        port: leader.port()?.try_into().ok()?,
+    })
 }
 
 impl<'a> Redirect<'a> {

@@ -898,6 +898,13 @@ impl GroupPartitions {
         self.replace_count(before, self.by_partition.len());
     }
 
+    /// Drops the partitions for which `stays` is false.
+    pub(crate) fn retain(&mut self, stays: impl Fn(TopicPartition) -> bool) {
+        let before = self.by_partition.len();
+        self.by_partition.retain(|target, _| stays(target));
+        self.replace_count(before, self.by_partition.len());
+    }
+
     fn replace_count(&self, old: usize, new: usize) {
         self.count_in_all_groups.set(self.count_in_all_groups.get() + new - old);
     }

@@ -93,7 +93,7 @@ fn is_same_log(target: TopicPartition, earlier: LastAppend, later: LastAppend, s
         .all(|server| state.cluster.listeners.latest(*server).is_some());
     // In a long pause, another host may have deleted the topic and created it again.
     let is_same_topic = later.response.time - earlier.response.time < LONG_AGO
-        && !state.may_be_recreated(target.topic, earlier.response.time, later.server);
+        && !state.may_be_deleted(target.topic, earlier.response.time, later.server);
     are_peers && is_same_topic && (have_registered || !are_listed_apart(servers, state))
 }
 

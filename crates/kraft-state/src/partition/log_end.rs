@@ -97,6 +97,12 @@ impl LogEnds {
         }
     }
 
+    /// Drops the partitions for which `stays` is false.
+    pub(super) fn retain(&mut self, stays: impl Fn(TopicPartition) -> bool) {
+        self.watched.retain(|target, _| stays(target));
+        self.listed.retain(|target, _| stays(target));
+    }
+
     /// Records the latest offset in a ListOffsets response.
     pub(crate) fn record_listed(&mut self, target: TopicPartition, sample: EndSample) {
         let end = self

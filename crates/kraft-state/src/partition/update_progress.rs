@@ -150,7 +150,7 @@ fn record_truncation(facts: &Facts, last: LastFetch, fetched: &FetchedPartition,
     /// The first version of Fetch with topic ids (KIP-516).
     const WITH_TOPIC_IDS: i16 = 13;
 
-    if state.may_be_recreated(fetched.target.topic, last.response.time, facts.server) {
+    if state.may_be_deleted(fetched.target.topic, last.response.time, facts.server) {
         return;
     }
     let former = state.connection(last.connection).server().unwrap_or(Endpoint::UNKNOWN);
@@ -622,7 +622,7 @@ fn compare_appends(
         append.offset == 0 && previous.offset > 0 && follows_election(append) && !follows_election(previous);
     let is_truncated = is_emptied || previous.is_truncated_by(append);
 
-    if is_truncated && !state.may_be_recreated(target.topic, previous.response.time, append.server) {
+    if is_truncated && !state.may_be_deleted(target.topic, previous.response.time, append.server) {
         let truncation = Truncation::between((client, previous), (client, append));
         state.partitions.truncations.get_or_insert_with(target, || truncation);
     } else if !state.partitions.truncations.is_empty() {

@@ -62,9 +62,11 @@ impl<'a> DecodedPdu<'a> {
     /// Records the header inside an Envelope request, which its response does not repeat. Does nothing for other requests.
     fn record_forwarded_header(&self, body: &MessageBody, state: &mut State) {
         let Some(inner) = self.dissection.inner else { return };
+        let client = ForwardedClient::read(&body.view, &state.names).client;
         let header = ForwardedHeader {
             api: inner.api,
-            client_id: ForwardedClient::read(&body.view, &state.names).client_id,
+            client_id: client.id,
+            client_host: client.host,
         };
         state.capture.pdus.set_forwarded_header(self.new_pdu.id, header);
     }
@@ -157,6 +159,9 @@ impl<'a> DecodedPdu<'a> {
         if self.is_request() {
             let connection = state.connection_mut(self.pdu.connection);
             connection.usage.is_one_way = !self.expects_response;
+            if !self.expects_response {
+                connection.usage.last_one_way_id = self.new_pdu.correlation_id;
+            }
             connection
                 .validation
                 .throttle_doubt

@@ -27,10 +27,10 @@ impl<'a> DecodedPdu<'a> {
     /// Reads the parts of a message that both the checks and the state need.
     #[inline]
     pub fn read_parts(&self, body: &MessageBody<'a>, state: &State) -> MessageParts<'a> {
-        let mut client = self.client(state.connection(self.pdu.connection));
-        if let Some(forwarded) = body.forwarded {
-            client.id = forwarded.client_id;
-        }
+        let client = match body.forwarded {
+            Some(forwarded) => forwarded.client,
+            None => self.client(state.connection(self.pdu.connection)),
+        };
         MessageParts {
             client,
             quorum_message: quorum::read(body.view, self.request_info().quorum_request().is_some()),
@@ -114,7 +114,7 @@ impl<'a> DecodedPdu<'a> {
         let id = self.new_pdu.id;
         pending.is_complete = false;
         self.record_fetch_session(body, pending, state);
-        record_topic_names(body.view, id, state);
+        record_topic_names(body.view, self.pdu_ref(), state);
         for entry in read_log_entries(body.kind, self.pdu, self.tape, state) {
             if let log::LogRecord::Topic { name, id: topic_id } = entry.record {
                 state.names.record_topic_name(topic_id, name, id);

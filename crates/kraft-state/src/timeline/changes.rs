@@ -5,7 +5,7 @@
 //! a filter can count it.
 
 use foldhash::HashSet;
-use kraft_protocol::util::{BoundedMap, Cache, Name, PduId, SearchCursor, TimeDelta};
+use kraft_protocol::util::{BoundedMap, Cache, Name, PduId, PduRef, SearchCursor, TimeDelta, Timestamp};
 
 use crate::cluster::broker::ProcessId;
 use crate::facts::{ClientKey, Vote, VoterChange};
@@ -50,6 +50,8 @@ pub enum BrokerChange {
         /// The broker epoch.
         epoch: i64,
     },
+    /// A new process has registered, and no controlled shutdown of the previous one was seen.
+    NewProcess,
     /// The broker requests a controlled shutdown.
     ShutdownRequested,
     /// The controller allows the broker to shut down.
@@ -121,6 +123,8 @@ pub enum Change {
     Group(Name, GroupChange),
     /// A topic, a partition, a config, an ACL or the voters have changed.
     Cluster(ClusterChangeId),
+    /// The topic with this name was deleted and created again.
+    TopicRecreated(Name),
 
     /// A node requests votes.
     VoteRequested(ElectionRound),
@@ -141,6 +145,8 @@ pub enum Change {
         epoch: i32,
         /// The previous leader, if it was another node.
         before: Option<i32>,
+        /// Whether the capture shows an earlier leader, or the election. Otherwise, the node may have led all along.
+        is_new: bool,
     },
     /// The leader has resigned. A check reports this too, but not every time, and the timeline needs each one.
     LeaderResigned {
@@ -203,7 +209,10 @@ impl Change {
 
     /// Whether each occurrence is a change of its own, and not a repetition of an equal earlier change.
     const fn is_always_new(self) -> bool {
-        matches!(self, Change::Broker(..) | Change::Cluster(_))
+        matches!(
+            self,
+            Change::Broker(..) | Change::Cluster(_) | Change::TopicRecreated(_)
+        )
     }
 }
 
@@ -216,6 +225,8 @@ pub struct ChangeId(u32);
 pub struct Changes {
     by_id: BoundedMap<ChangeId, Change, MAX_CHANGES>,
     ids: Cache<Change, ChangeId, MAX_CHANGES>,
+    /// The times of the changes that may have happened long before their PDU, such as those in the metadata log.
+    times: Cache<ChangeId, Timestamp, MAX_CHANGES>,
     next_id: u32,
     /// Each change with the PDU that shows it, in capture order.
     entries: Vec<(PduId, ChangeId)>,
@@ -243,6 +254,17 @@ impl Changes {
         }
         self.by_id.get_or_insert_with(id, || change);
         self.entries.push((pdu, id));
+    }
+
+    /// Like [`record`](Self::record), for a change that is no repetition and has happened at the time of `at`.
+    pub(crate) fn record_at(&mut self, at: PduRef, change: Change) {
+        self.times.insert(ChangeId(self.next_id), at.time);
+        self.record(at.pdu, change);
+    }
+
+    /// The time at which a change has happened. Returns `None` if that is the time of its PDU.
+    pub fn time_of(&self, id: ChangeId) -> Option<Timestamp> {
+        self.times.get(&id).copied()
     }
 
     /// The changes that `pdu` shows, except for evicted ones.

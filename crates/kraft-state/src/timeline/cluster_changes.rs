@@ -9,7 +9,7 @@ use std::mem::{Discriminant, discriminant};
 use foldhash::quality::FixedState;
 use kraft_protocol::util::{BoundedMap, Cache, Name, NameTable, PduRef, Timestamp};
 
-use crate::facts::{ChangeSubject, ChangeValue, ClusterChange, Facts, NO_LEADER};
+use crate::facts::{ChangeSubject, ChangeValue, ClientKey, ClusterChange, Facts, NO_LEADER};
 use crate::partition::replicas::PartitionChange;
 use crate::thresholds::{SAME_EVENT, TRANSIT};
 use crate::timeline::changes::{Change, ClusterChangeId};
@@ -31,10 +31,8 @@ const MAX_LISTED_PARTITIONS: u32 = 3;
 /// The client that has requested a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Author {
-    /// The client id of the request, if it has one.
-    pub client_id: Option<Name>,
-    /// The host of the client; `None` if only the request that a broker has forwarded was captured.
-    pub host: Option<Name>,
+    /// The host and the client id.
+    pub client: ClientKey,
     /// The authenticated user.
     pub user: Option<Name>,
 }
@@ -43,22 +41,8 @@ impl Author {
     /// The sender of the request of a message.
     pub(crate) const fn of(facts: &Facts) -> Author {
         Author {
-            client_id: facts.client.id,
-            host: if facts.is_forwarded {
-                None
-            } else {
-                Some(facts.client.host)
-            },
+            client: facts.client,
             user: facts.user,
-        }
-    }
-
-    /// Adds what `other` knows about the same client.
-    fn or(self, other: Author) -> Author {
-        Author {
-            client_id: self.client_id.or(other.client_id),
-            host: self.host.or(other.host),
-            user: self.user.or(other.user),
         }
     }
 }
@@ -91,7 +75,7 @@ impl LatestValue {
     fn is_shown_by(&self, value: &ChangeValue, author: Option<Author>, now: Timestamp) -> bool {
         let is_recent = now - self.time < TRANSIT;
         let is_same_change = match (self.author, author) {
-            (Some(first), Some(second)) => is_recent && first.client_id == second.client_id,
+            (Some(first), Some(second)) => is_recent && first.client.id == second.client.id,
             (None, Some(_)) => is_recent,
             // Secret values cannot be compared. A metadata record with a secret only counts as the same change if it
             // closely follows a client's request.
@@ -190,11 +174,12 @@ impl ClusterChanges {
         id
     }
 
-    /// Adds the author of a change that was first seen without it, or with a part of it.
+    /// Adds the author of a change that was first seen without it, or without its user.
     fn add_author(&mut self, id: ClusterChangeId, author: Author) {
         let folded = self.folded.peek_mut(&id).map(|(recorded, _)| recorded);
         if let Some(recorded) = self.all.peek_mut(&id).or(folded) {
-            recorded.author = Some(recorded.author.map_or(author, |known| known.or(author)));
+            let known = recorded.author.get_or_insert(author);
+            known.user = known.user.or(author.user);
         }
     }
 
@@ -245,7 +230,7 @@ impl State {
         if self.timeline.cluster_changes.all.get(&id).is_none() {
             return;
         }
-        self.timeline.changes.record(at.pdu, Change::Cluster(id));
+        self.timeline.changes.record_at(at, Change::Cluster(id));
         if !is_edit && previous != Some(value) && latest.is_some_and(|latest| latest.previous == Some(value)) {
             self.transitions.push(Transition::Reverted(subject));
         }

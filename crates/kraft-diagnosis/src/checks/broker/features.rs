@@ -78,7 +78,7 @@ pub(super) fn finalized_levels(context: &Context) -> SmallVec<[(Name, i64, PduId
 }
 
 const TOO_OLD: &str = "Upgrade this broker";
-const TOO_NEW: &str = "Run an older Kafka release on this broker. Alternatively, raise the level with \
+const TOO_NEW: &str = "Go back to an older Kafka release on this broker. Alternatively, raise the level with \
     kafka-features.sh upgrade, which usually cannot be undone";
 
 /// A finalized level that a broker does not support.

@@ -378,7 +378,8 @@ fn shared_address(context: &Context, out: &mut Recorder) {
     };
     let brokers = BrokerList::read(response, &context.state.names);
     if let Some(cause) = describe_shared_address(&brokers) {
-        let remedy = "Each needs its own address in advertised.listeners, unless a proxy there routes to the leaders";
+        let remedy = "Unless a proxy there routes to the leaders, each broker that does not listen at that address needs \
+            its own one in advertised.listeners";
         let finding = BROKERS_SHARE_ADDRESS
             .says(cause, remedy)
             .once_per(brokers.shared_address);

@@ -225,7 +225,7 @@ fn describe_closes(context: &EventContext, connection: &Connection) -> Finding {
     };
     let (api, version) = request.api;
     let cause = say!(
-        "Connections to {server} are repeatedly closed while {api} v{version} requests are outstanding",
+        "Connections to {server} are repeatedly closed while requests are outstanding, such as {api} v{version}",
         version,
         server,
         api = api_name(api)

@@ -413,15 +413,16 @@ fn no_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
         let server = context.known_server();
         (
             server.has_failed_after_response && server.accepted_frame > streak.first.frame,
-            "See the server log. If the listener uses SASL_SSL, set `security.protocol` to match, and configure \
-             `sasl.mechanism` and a user",
+            "See the server log. If the listener uses SASL_SSL, set the client's `security.protocol` to match, and \
+             configure its `sasl.mechanism` and a user",
         )
     } else {
         let waited = context.at.time - context.pending_request()?.sent_at;
         (
             may_lack_sasl(context) && is_closed_by_kafka(context, waited),
-            "Set `sasl.mechanism` and `sasl.jaas.config`. Configure `security.protocol` for SASL_SSL if the listener \
-             uses TLS, or else for SASL_PLAINTEXT, which sends the authentication unencrypted",
+            "If this has worked before, undo the last change, be it on the client or on the server. Otherwise, on the client, \
+             set `sasl.mechanism` and `sasl.jaas.config`. Configure its `security.protocol` for SASL_SSL if the listener uses \
+             TLS, or else for SASL_PLAINTEXT, which sends the authentication unencrypted",
         )
     };
     let cause = say!(
@@ -453,8 +454,9 @@ fn is_closed_by_kafka(context: &EventContext, waited: TimeDelta) -> bool {
 fn no_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     let server = context.server;
     let known = context.known_server();
-    let remedy = "Use the port of a TLS listener, or enable TLS on this one. You can instead configure \
-        `security.protocol` for PLAINTEXT, which sends all data unencrypted";
+    let remedy = "If this has worked before, undo the last change, be it on the client or on the server. Otherwise, \
+        give the client the port of a TLS listener, and leave this one to those who use it. You can instead configure the \
+        client's `security.protocol` for PLAINTEXT, which sends all data unencrypted";
     if known.is_plaintext {
         let cause = say!("{server} speaks plaintext, but the client speaks TLS", server);
         return Some(TLS_TO_PLAINTEXT_LISTENER.says(cause, remedy));
@@ -510,7 +512,7 @@ fn describe_close(context: &EventContext, step: Step) -> Option<Finding> {
     let remedy = if is_stopping {
         "This is expected, because the broker has announced its shutdown"
     } else if may_lack_sasl(context) && may_require_sasl && matches!(step, Step::Request(_)) {
-        "See the server log. If the listener requires SASL, set `security.protocol` to match"
+        "See the server log, and check whether the listener requires SASL"
     } else {
         FailedStep::new(step, Ending::ByServer).remedy()
     };

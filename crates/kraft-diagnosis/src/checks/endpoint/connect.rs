@@ -137,8 +137,8 @@ fn only_over_ipv6(context: &EventContext) -> Option<(Sentence, &'static str)> {
         );
         (
             cause,
-            "The broker may listen only on IPv4: use 127.0.0.1 in bootstrap.servers and advertised.listeners. \
-            Otherwise check whether it is down",
+            "The broker may listen only on IPv4: replace localhost with 127.0.0.1, in bootstrap.servers on the client \
+            and in advertised.listeners on the broker. Otherwise check whether it is down",
         )
     })
 }

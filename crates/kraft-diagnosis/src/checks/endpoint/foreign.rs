@@ -20,7 +20,8 @@ pub(super) fn cause(protocol: ForeignProtocol, server: Endpoint) -> Finding {
     match protocol {
         ForeignProtocol::Tls => PLAINTEXT_TO_TLS_LISTENER.says(
             say!("{server} speaks TLS, but the client speaks plaintext", server),
-            "Configure `security.protocol` for SSL (with SASL: SASL_SSL), with a truststore and perhaps a keystore",
+            "If this has worked before, undo the last change, be it on the client or on the server. Otherwise, on the client, \
+             configure `security.protocol` for SSL (with SASL: SASL_SSL), with a truststore and perhaps a keystore",
         ),
         ForeignProtocol::Http => HTTP_RESPONSE.says(
             say!("{server} is a web server, not Kafka", server),

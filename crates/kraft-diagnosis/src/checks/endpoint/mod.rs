@@ -12,6 +12,7 @@ mod encrypted;
 mod foreign;
 mod path;
 mod relevance;
+mod security;
 mod setup;
 mod silent;
 pub(super) mod step;
@@ -121,6 +122,7 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Final
     path::at_end(state, out);
     churn::at_end(out);
     closed::at_end(state, out);
+    security::at_end(state, out);
     relevance::at_end(state, successes, out);
     addresses::at_end(state, successes, out);
     silent::at_end(state, out);

@@ -122,7 +122,7 @@ fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence)
                 client = Argument::Party(client),
                 server
             ),
-            "Compare ssl.enabled.protocols on both sides",
+            "Compare ssl.enabled.protocols on both sides. Add the missing version on one of them, and remove none",
         ),
         TlsFailureCause::NoCommonVersionOrCipher => (
             say!(
@@ -130,7 +130,8 @@ fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence)
                 client = Argument::Party(client),
                 server
             ),
-            "Compare ssl.cipher.suites on both sides, and check that the server's keystore has a key",
+            "Check that the server's keystore has a key, and compare ssl.cipher.suites on both sides. Add the missing \
+             cipher on one of them, and remove none",
         ),
         TlsFailureCause::BeforeServerCertificate
         | TlsFailureCause::AfterPeerCertificate

@@ -49,7 +49,7 @@ pub fn check(response: &CheckedPdu, correlation_id: i32, request: Option<PduId>)
             client,
             id
         )
-    } else if connection.usage.is_one_way {
+    } else if connection.usage.is_one_way || connection.usage.last_one_way_id == Some(correlation_id) {
         say!(
             "{server} sent {client} a response with correlation id {id}, but no request awaits it: Produce with acks=0 gets none",
             server,

@@ -21,7 +21,7 @@ rules! {
     event VOTE_REJECTED = "vote_rejected", Note, Response, "Vote was rejected";
     event LEADER_RESIGNED = "leader_resigned", Note, Request, "Leader resigns";
     lint LATE_RESIGNATION = "late_resignation", Chat, Request, "Leader resigns from an old epoch";
-    event LEADER_CHANGED = "leader_changed", Note, Sequence, "Quorum has a new leader";
+    lint LEADER_CHANGED = "leader_changed", Note, Sequence, "Quorum has a new leader";
     /// Fires when quorum messages name a leader for a new epoch many times in close succession, whether or not it is
     /// the same node. Restarting the active controller again and again looks the same.
     problem ELECTION_LOOP = "election_loop", "Quorum keeps electing leaders";

@@ -88,8 +88,8 @@ fn shared_address(context: &QuorumContext, out: &mut Recorder) {
         one,
         other
     );
-    let remedy = "If this is a load balancer or a service, list each controller's own address instead in \
-        controller.quorum.voters or controller.quorum.bootstrap.servers";
+    let remedy = "If this is a load balancer or a service, use each controller's own address instead: in its \
+        advertised.listeners, and in controller.quorum.voters on all nodes. Keep the ids in that list as they are";
     let finding = SHARED_ADDRESS
         .says(cause, remedy)
         .of(quorum_of(context.common))

@@ -109,8 +109,8 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 }
 
 /// Where to look if a node stops when it learns who the leader is.
-const CHECK_VOTER_IDS: &str =
-    "See its log. If it has controller.quorum.voters, the ids there must include the leader's node.id";
+const CHECK_VOTER_IDS: &str = "See its log. If it has controller.quorum.voters, give it the list that the leader has, and leave the \
+    other nodes as they are";
 
 /// The failure of a node that has once disconnected as soon as it was told the leader. A running node stays connected.
 fn left_at_leader(id: i32, node: &NodeState, state: &State) -> Option<Failure> {
@@ -225,7 +225,7 @@ fn snapshot_again(context: &QuorumContext, out: &mut Recorder) {
     };
     let cause = say!("Node {node} keeps restarting the metadata snapshot fetch", node);
     let remedy = "See its log. If the requests time out, check the network throughput, or raise \
-        controller.quorum.request.timeout.ms";
+        controller.quorum.request.timeout.ms on this node";
     out.report(SNAPSHOT_FETCH_LOOP.says(cause, remedy).citing(first));
 }
 
@@ -341,7 +341,8 @@ fn snapshot_slow(context: &QuorumContext, out: &mut Recorder) {
     let lasted = context.facts.now - began;
     if lasted >= SLOW_SNAPSHOT && context.raft.error == 0 && read < size {
         let cause = say!("Node {replica} fetches the metadata snapshot slowly", replica);
-        let remedy = "Its metadata is stale until the transfer completes";
+        let remedy = "Check the throughput of its link. Its metadata is stale until the transfer completes, and a broker \
+            that is starting exits after initial.broker.registration.timeout.ms";
         out.report(SNAPSHOT_SLOW.says(cause, remedy).citing(since).once_per(since));
     }
 }

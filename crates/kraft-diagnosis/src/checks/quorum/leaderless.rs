@@ -95,7 +95,8 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 pub(super) fn blame_unreachable_controllers(of_node: &'static Rule, state: &State, out: &mut Finalizer) {
     let unreachable = unreachable_controllers(state, out.engine());
     let remedy = "A majority of the voters must be running. Start those that are down, or correct their addresses in \
-        controller.quorum.voters or controller.quorum.bootstrap.servers";
+        controller.quorum.voters or controller.quorum.bootstrap.servers on the nodes that cannot reach them. Do not \
+        remove a voter from that list";
     out.revise(&[&QUORUM_WITHOUT_LEADER, of_node], |episode, engine| {
         let Some(cluster) = episode.failure.attributes.cluster else {
             return true;

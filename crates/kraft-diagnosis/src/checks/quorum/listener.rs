@@ -16,6 +16,10 @@ rules! {
         "Raft client is connected to a broker, not a controller", can_end, restates("wrong_listener"), stuck_at(JoinStep::FindingLeader);
 }
 
+/// The remedy for a node that looks for the quorum at a broker's listener.
+pub(super) const USE_CONTROLLER_PORT: &str = "On the node that connects, use the port of the controller listener in \
+    controller.quorum.voters or controller.quorum.bootstrap.servers";
+
 /// Ends the episodes of the nodes that have found a controller.
 pub(super) fn at_end(out: &mut Finalizer) {
     out.resolve(&[&RAFT_AT_BROKER], has_read);
@@ -34,8 +38,9 @@ pub(super) fn raft_at_broker(context: &Context, out: &mut Recorder) {
             name = client,
             server
         );
-        let remedy = "Use the port of the controller listener in controller.quorum.voters or controller.quorum.bootstrap.servers";
-        let finding = RAFT_AT_BROKER.says(cause, remedy).once_per((facts.server, client));
+        let finding = RAFT_AT_BROKER
+            .says(cause, USE_CONTROLLER_PORT)
+            .once_per((facts.server, client));
         out.report(finding);
     }
 }

@@ -19,6 +19,7 @@ use kraft_state::{HostSet, NodeId, State};
 
 use super::context::{has_had_leader, quorum_of, self_addressed_node};
 use super::leaderless::QUORUM_WITHOUT_LEADER;
+use super::listener::USE_CONTROLLER_PORT;
 use crate::checks::context::Context;
 use crate::checks::controller::WRONG_CLUSTER;
 use crate::checks::storage;
@@ -188,17 +189,19 @@ fn wrong_listener(context: &Context, node: Option<i32>) -> Finding {
         )
         .likely(),
     };
-    let remedy =
-        "Use the port of the controller listener in controller.quorum.voters or controller.quorum.bootstrap.servers";
     let evidence = node.and(proof).map(|offer| offer.response);
     WRONG_LISTENER
-        .says(cause, remedy)
+        .says(cause, USE_CONTROLLER_PORT)
         .citing(evidence)
         .once_per((server, node, proof.is_some()))
 }
 
 fn voter_set(server: Endpoint, node: Option<i32>) -> Finding {
-    let remedy = "controller.quorum.voters must be the same on all nodes";
+    let remedy = "On each node whose controller.quorum.voters was changed, go back to the list with which the quorum has \
+        last worked, and stop the controllers that are not in that list. On a combined node, that also stops the \
+        broker, so first check that it has no partition's only replica. Do not give a new list to the other nodes: a static \
+        quorum cannot be resized by editing it, and its controllers would exit at their next start. If the quorum has never \
+        worked, give all nodes the same list";
     let sender = node.map_or(say!("the sender"), |node| say!("node {node}", node));
     let cause = say!(
         "Controller {server} and {sender} disagree on who the voters are",
@@ -222,8 +225,10 @@ fn voter_key(context: &Context, request: PendingQuorumRequest) -> Finding {
             voter
         );
         let remedy = say!(
-            "Correct the address of controller {voter}: its advertised.listeners, or controller.quorum.voters",
-            voter
+            "Correct the address of controller {voter}: in controller.quorum.voters on node {node}, or else in \
+             advertised.listeners on controller {voter}",
+            voter,
+            node
         );
         return QUORUM_VOTER_KEY.says(cause.likely(), remedy).once_per((key, node));
     }
@@ -242,9 +247,11 @@ fn voter_key(context: &Context, request: PendingQuorumRequest) -> Finding {
             other
         );
         let remedy = if is_loopback(&context.state.names.bytes(server.host)) {
-            "Give each its own address in controller.quorum.voters and advertised.listeners"
+            "Give each its own address: in its advertised.listeners, and in controller.quorum.voters on all nodes. Keep the \
+             ids in that list as they are"
         } else {
-            "Controllers cannot share a load balancer or a service: give each its own address in controller.quorum.voters"
+            "Controllers cannot share a load balancer or a service: give each its own address in controller.quorum.voters \
+             on all nodes. Keep the ids in that list as they are"
         };
         return QUORUM_VOTER_KEY.says(cause, remedy).once_per(key);
     }
@@ -257,7 +264,8 @@ fn other_voter(server: Endpoint, request: PendingQuorumRequest) -> Finding {
         // Without a directory id, only the node id can be wrong.
         Some((voter, Some(NO_DIRECTORY) | None)) => {
             let cause = say!("Controller {server} is not voter {voter}", server, voter);
-            let remedy = "Compare node.id and controller.quorum.voters on all controllers";
+            let remedy = "Compare node.id and controller.quorum.voters on all controllers. On one that was changed, go back to the \
+                last configuration that worked";
             QUORUM_VOTER_KEY.says(cause, remedy)
         }
         Some((voter, Some(directory))) => {

@@ -171,7 +171,7 @@ fn without_log(id: NodeId, attempts: Attempts, now: Timestamp, state: &State) ->
         None => (
             say!("Its last requests got no complete response in time"),
             "Check that controller and the link to it. A slow link needs a higher controller.quorum.request.timeout.ms \
-             and controller.quorum.fetch.timeout.ms",
+             and controller.quorum.fetch.timeout.ms on this node",
         ),
         Some((_, 0)) => (say!("Its last response had no error"), "See its log"),
         Some((_, error)) => (

@@ -9,10 +9,10 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{FindingId, TimeDelta};
 use kraft_state::facts::group::is_member_api;
-use kraft_state::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, REDIRECTS};
+use kraft_state::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, OUT_OF_ORDER, PASSING_ERRORS, REDIRECTS};
 use kraft_state::facts::{ClientKey, Facts, MessageContent, ResponseError, SaslStep, TopicPartition};
 use kraft_state::thresholds::{MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, STALE};
-use kraft_state::{State, UNKNOWN_TOPIC, is_regular_api};
+use kraft_state::{Connection, State, UNKNOWN_TOPIC, is_regular_api};
 
 use super::unexplained::{self, error_failure};
 use super::{access, coordinator, irreversible, misdirected, records, sasl, topics, versions};
@@ -39,14 +39,6 @@ rules! {
 const MAX_RETRIED: usize = 1000;
 /// The number of errors of any kind in a response that get an episode. The report says if there are more.
 const MAX_FOLLOWED: usize = 5000;
-/// The errors that healthy clients get all the time, for a moment.
-const PASSING_ERRORS: [i64; 4] = [
-    code("CONCURRENT_TRANSACTIONS"),
-    code("UNSTABLE_OFFSET_COMMIT"),
-    code("STALE_MEMBER_EPOCH"),
-    code("FETCH_SESSION_ID_NOT_FOUND"),
-];
-
 /// The errors that clients get while a topic is created on first use, including Kafka's internal topics.
 const CREATION_ERRORS: [i64; 5] = [
     code("UNKNOWN_TOPIC_OR_PARTITION"),
@@ -77,10 +69,10 @@ const FAILS_FOR_UNKNOWN_TOPICS: [i16; 6] = [
 /// Records the errors and the successes in a response. `timeout` is the reason why its group does not know the member.
 pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &mut Recorder) {
     let facts = context.facts;
-    on_successes(context, out);
-    if facts.is_forwarded && out.engine().open_count() > 0 {
-        on_forwarded_successes(context, out);
+    if is_relayed_in_capture(context) {
+        return;
     }
+    on_successes(context, out);
     if facts.errors.with_code(&[NOT_LEADER]).next().is_some() {
         misdirected::on_redirects(context, out);
     }
@@ -96,7 +88,7 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
             error.topic = None;
             error.name = None;
         }
-        let reaction = client_reaction(facts.kind.key, error.code);
+        let reaction = reaction_to(&error, context, out.engine());
         if is_for_producer(facts, &error) {
             continue;
         }
@@ -122,7 +114,7 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
         let mut open = out.failure(context.requests(), failure);
         open.explained_by(violation.into_iter().chain(known_cause));
         if known_cause.is_none() {
-            let cause = cause(context, &error, &open);
+            let cause = cause(context, &error, reaction, &open);
             open.because(cause);
         }
         if error.code == NOT_LEADER {
@@ -135,6 +127,35 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
     }
 }
 
+/// Whether this is a controller's response to a forwarded request, and the client waits for it on a captured connection to
+/// the broker. It then counts there.
+fn is_relayed_in_capture(context: &Context) -> bool {
+    let Context { facts, state, .. } = context;
+    let is_waiting = |connection: &Connection| {
+        let pending = connection.exchanges.next_expected();
+        !connection.is_closed() && pending.is_some_and(|request| request.api.0 == facts.kind.key)
+    };
+    facts.is_forwarded && state.connections_of(facts.client).any(is_waiting)
+}
+
+/// What the client does about an error. The batches in flight behind one that has failed with a retriable error get
+/// OUT_OF_ORDER_SEQUENCE_NUMBER, and the producer sends them all again (`TransactionManager.canRetry`).
+fn reaction_to(error: &ResponseError, context: &Context, engine: &Engine) -> ClientReaction {
+    if let (OUT_OF_ORDER, Some(target)) = (error.code, error.target()) {
+        let stores = [&engine.open, &engine.past];
+        let mut earlier = stores
+            .iter()
+            .flat_map(|store| store.of_detail(context.requests(), Detail::Target(target)));
+        // The first retry may succeed while later batches are still in flight.
+        let is_recent =
+            |episode: &Episode| episode.is_open() || context.facts.now - episode.failure.last.at.time < STALE;
+        if earlier.any(|episode| *episode.failure.symptom == REQUESTS_RETRIED && is_recent(episode)) {
+            return ClientReaction::Retriable;
+        }
+    }
+    client_reaction(context.facts.kind.key, error.code)
+}
+
 /// Whether an error is about a producer for which a broker has sent AddPartitionsToTxn, as it does from v4 on. That
 /// producer gets the error of each partition itself (KIP-890).
 fn is_for_producer(facts: &Facts, error: &ResponseError) -> bool {
@@ -142,11 +163,11 @@ fn is_for_producer(facts: &Facts, error: &ResponseError) -> bool {
 }
 
 /// The cause of the latest error of an episode. The checks that know more come first.
-fn cause(context: &Context, error: &ResponseError, open: &OpenEpisode) -> Option<Finding> {
+fn cause(context: &Context, error: &ResponseError, reaction: ClientReaction, open: &OpenEpisode) -> Option<Finding> {
     let streak = open.episode.streak;
     // The protocol checks know better why an invalid request fails.
     if context.exchange.is_some_and(|exchange| exchange.fact.is_invalid) {
-        return versions::rejected(context, error).or_else(|| unexplained::describe(context, error, open));
+        return versions::rejected(context, error).or_else(|| unexplained::describe(context, error, reaction, open));
     }
     versions::rejected(context, error)
         .or_else(|| sasl::rejected(context, error))
@@ -159,7 +180,7 @@ fn cause(context: &Context, error: &ResponseError, open: &OpenEpisode) -> Option
         .or_else(|| coordinator::instance_id_twice(context, error))
         .or_else(|| coordinator::no_common_assignor(context, error))
         .or_else(|| records::rejected(context, error))
-        .or_else(|| unexplained::describe(context, error, open))
+        .or_else(|| unexplained::describe(context, error, reaction, open))
 }
 
 /// The violation of the protocol in the request, if Kafka responds to it with this error code.
@@ -215,33 +236,6 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         return failure.normal_for(MIN_SUSTAINED_TIME);
     }
     failure
-}
-
-/// Ends the episodes of a client at the other brokers of a cluster. A forwarded request has the host of the broker that
-/// forwards it, and its retry may go through any other.
-fn on_forwarded_successes(context: &Context, out: &mut Recorder) {
-    const MAX_BROKERS: usize = 200;
-
-    let state = context.state;
-    for (node, broker) in state.cluster.brokers.all.iter().rev().take(MAX_BROKERS) {
-        let Some(ClientKey { host, .. }) = broker.client else {
-            continue;
-        };
-        let client = ClientKey {
-            host,
-            ..context.facts.client
-        };
-        let requests = Component::Client(client, Some(context.facts.kind.key));
-        let has_failed =
-            out.engine().has_open_target(requests) || !out.engine().open_episodes(requests, context.api()).is_empty();
-        if has_failed && node.cluster == context.cluster() {
-            let facts = &Facts {
-                client,
-                ..*context.facts
-            };
-            on_successes(&Context { facts, ..*context }, out);
-        }
-    }
 }
 
 /// Ends the episodes of the API, group, topics and partitions that have no error in a response.

@@ -1,14 +1,14 @@
 //! An error means that records were missed, will be delivered again, or belong to an aborted transaction. No later
 //! success undoes that.
 
-use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::error_codes::{ClientReaction, code};
 use kraft_protocol::schema::messages::{END_TXN_RESPONSE, FETCH_RESPONSE};
 use kraft_protocol::util::{FindingId, NameKind};
 use kraft_state::State;
 use kraft_state::facts::{ClientKey, ResponseError, TopicPartition};
 use kraft_state::thresholds::{EPISODE_GAP, STALE};
 
-use super::unexplained::error_failure;
+use super::unexplained::{self, error_failure};
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::topic;
 use crate::{
@@ -58,7 +58,9 @@ pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recor
     let failure = error_failure(&IRREVERSIBLE_ERROR, context, error.code, error.target())
         .lasting(Persistence::Damage)
         .given_if(error.code == OUT_OF_RANGE, Circumstance::MayBeIntended);
-    out.failure(context.requests(), failure).because(cause)
+    let mut open = out.failure(context.requests(), failure);
+    let cause = cause.or_else(|| unexplained::describe(context, error, ClientReaction::Fatal, &open));
+    open.because(cause)
 }
 
 /// Drops the offsets that were out of range in a topic whose new id has only been seen afterwards, and says why the others
@@ -86,8 +88,8 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 /// Returns `None` if no records are missed: a topic that was created anew begins at offset 0.
 fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
     let Context { facts, state, .. } = context;
-    let is_recreated = |topic| state.may_be_recreated(topic, facts.now - EPISODE_GAP, facts.server);
-    if facts.kind.id != FETCH_RESPONSE.id || error.topic.is_some_and(is_recreated) {
+    let is_deleted = |topic| state.may_be_deleted(topic, facts.now - EPISODE_GAP, facts.server);
+    if facts.kind.id != FETCH_RESPONSE.id || error.topic.is_some_and(is_deleted) {
         return None;
     }
     let target = error.target()?;

@@ -75,7 +75,8 @@ pub(super) fn shared_address(context: &Context, error: &ResponseError, streak: O
     }
     let cause = describe_shared_address(context.known_client()?.brokers.as_ref()?)?;
     let remedy = say!(
-        "Requests that reach the wrong broker get {error}. Give each its own address in advertised.listeners",
+        "Requests that reach the wrong broker get {error}. On each broker that does not listen at \
+         that address, set advertised.listeners to one that reaches it",
         error = Argument::Error(error.code)
     );
     Some(

@@ -10,7 +10,7 @@ mod quota;
 pub(crate) mod records;
 pub(crate) mod sasl;
 mod topics;
-mod unexplained;
+pub(super) mod unexplained;
 mod versions;
 
 use kraft_protocol::util::{Direction, FindingId};

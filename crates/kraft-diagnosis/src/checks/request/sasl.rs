@@ -85,30 +85,34 @@ fn mechanism_refused(context: &Context) -> Finding {
     let mechanism = asked.map_or(say!("The SASL mechanism"), |asked| {
         say!("SASL mechanism {asked}", asked)
     });
-    let (cause, remedy) =
-        if asked.is_some_and(|asked| mechanisms(context).any(|listed| context.state.names.equals(asked, listed))) {
-            let is_again = context.connection().usage.first_regular_response.is_some();
-            let step = if is_again {
-                "re-authentication"
-            } else {
-                "authentication"
-            };
-            let text = say!(
-                "{server} rejects {step} with {mechanism}, although it lists it as enabled",
-                server,
-                step,
-                mechanism
-            );
-            (text.symptom(), "See the logs of the server and of any proxy in between")
+    let (cause, remedy) = if asked
+        .is_some_and(|asked| mechanisms(context).any(|listed| context.state.names.equals(asked, listed)))
+    {
+        let is_again = context.connection().usage.first_regular_response.is_some();
+        let step = if is_again {
+            "re-authentication"
         } else {
-            let only = enabled(context).map(|only| say!(", only {only}", only));
-            // All brokers usually have the same setting, which makes one entry.
-            let server = say!("{address}", address = server).example();
-            (
-                say!("{mechanism} is not enabled on {server}{only}", mechanism, server, only),
-                "Compare sasl.enabled.mechanisms and `sasl.mechanism`",
-            )
+            "authentication"
         };
+        let text = say!(
+            "{server} rejects {step} with {mechanism}, although it lists it as enabled",
+            server,
+            step,
+            mechanism
+        );
+        (text.symptom(), "See the logs of the server and of any proxy in between")
+    } else {
+        let only = enabled(context).map(|only| say!(", only {only}", only));
+        // All brokers usually have the same setting, which makes one entry.
+        let server = say!("{address}", address = server).example();
+        (
+            say!("{mechanism} is not enabled on {server}{only}", mechanism, server, only),
+            "If this has worked before, undo the last change, be it on the client or on the server. Otherwise, on the \
+                 client, set `sasl.mechanism` to an enabled one for which it has credentials. PLAIN without TLS sends them \
+                 unencrypted. You can instead add this mechanism to sasl.enabled.mechanisms on all servers, with its JAAS \
+                 configuration, and keep those that are listed",
+        )
+    };
     let key = (server, cause.wording());
     SASL_MECHANISM
         .at(context.facts.error_range(), cause, remedy)
@@ -124,8 +128,9 @@ fn mechanisms<'a>(context: &Context<'a>) -> impl Iterator<Item = &'a [u8]> {
 fn listener_without_sasl(facts: &Facts) -> Finding {
     let server = facts.server;
     let cause = say!("{server} does not use SASL, but a client tries to authenticate", server);
-    let remedy = "Use the port of a SASL listener. For this one, `security.protocol` has to be SSL or PLAINTEXT, so \
-        the client loses its SASL identity, and with PLAINTEXT its data is unencrypted";
+    let remedy = "If this has worked before, undo the last change, be it on the client or on the server. Otherwise, \
+        give the client the port of a SASL listener, and leave this one to those who use it. You can instead set the client's \
+        `security.protocol` to SSL or PLAINTEXT, so that it loses its SASL identity. With PLAINTEXT, its data is unencrypted";
     SASL_NOT_USED
         .at(facts.error_range(), cause, remedy)
         .once_per(facts.server)
@@ -144,9 +149,9 @@ fn enabled(context: &Context) -> Option<Name> {
 }
 
 /// SCRAM credentials are in the metadata log, which a controller only applies once there is a leader (KAFKA-15513).
-const NO_SCRAM_FOR_VOTERS: &str = "Use mutual TLS between the controllers. Alternatively, use PLAIN: set it in \
-    sasl.mechanism.controller.protocol and sasl.enabled.mechanisms, with a JAAS configuration. Without TLS, it sends \
-    passwords unencrypted";
+const NO_SCRAM_FOR_VOTERS: &str = "If the quorum has worked with another mechanism, go back to it. Otherwise, use mutual TLS on the \
+    controller listener of all nodes. Alternatively, use PLAIN on all nodes: set it in sasl.mechanism.controller.protocol \
+    and sasl.enabled.mechanisms, with a JAAS configuration. Without TLS, it sends passwords unencrypted";
 
 /// Whether a client authenticates to a controller with SCRAM, whose credentials are stored in the metadata log.
 fn needs_log(session: &Session, state: &State) -> bool {
@@ -315,7 +320,7 @@ fn session_expired(context: &Context, out: &mut Recorder) {
         return;
     };
     let whose = session.user.map(|user| say!(" of {user}", user));
-    let cause = say!("The SASL session{whose} had expired before this request", whose);
+    let cause = say!("A request was sent after the SASL session{whose} had expired", whose);
     let remedy = "The client must re-authenticate in time, or Kafka closes the connection (KIP-368)";
     let finding = SASL_EXPIRED
         .says(cause, remedy)

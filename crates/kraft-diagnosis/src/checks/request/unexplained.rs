@@ -1,7 +1,6 @@
-//! The words for any error of any API: who cannot do what, and what Kafka says about it.
+//! The words for any error of any API: who got it for which request, and what it means. They draw no conclusion.
 
 use kraft_protocol::schema::error_codes::{ClientReaction, ErrorCode, code};
-use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::schema::messages::{
     ALTER_PARTITION_REQUEST, FIND_COORDINATOR_REQUEST, OFFSET_COMMIT_REQUEST, SYNC_GROUP_REQUEST,
     TXN_OFFSET_COMMIT_REQUEST,
@@ -90,9 +89,13 @@ pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Finalizer) 
 }
 
 /// The words for an error whose cause is unknown. Returns `None` if it is not worth any.
-pub(super) fn describe(context: &Context, error: &ResponseError, episode: &OpenEpisode) -> Option<Finding> {
+pub(super) fn describe(
+    context: &Context,
+    error: &ResponseError,
+    reaction: ClientReaction,
+    episode: &OpenEpisode,
+) -> Option<Finding> {
     let facts = context.facts;
-    let reaction = client_reaction(facts.kind.key, error.code);
     let is_retriable = reaction == ClientReaction::Retriable;
     let rule = match reaction {
         ClientReaction::Fatal => &REQUEST_FAILED,
@@ -111,8 +114,8 @@ pub(super) fn describe(context: &Context, error: &ResponseError, episode: &OpenE
         finding.once_per((facts.server, error.code, error.name, error_message(error)))
     };
     if !episode.knows(&finding) {
-        finding.text = cause(context, error);
-        finding.remedy = remedy(context, error, is_retriable);
+        finding.text = observation(context, error, is_retriable);
+        finding.remedy = remedy(context, error).into();
     }
     Some(finding)
 }
@@ -121,17 +124,24 @@ fn known(code: i64) -> &'static ErrorCode {
     ErrorCode::from_code(code).unwrap_or(&ErrorCode::UNKNOWN)
 }
 
-/// `Client shop cannot produce to partition orders-0: the partition has no leader`. The server's error message is
-/// preferred to the generic meaning of the error code.
-fn cause(context: &Context, rejection: &ResponseError) -> Sentence {
+/// `Client shop got NOT_ENOUGH_REPLICAS (retriable) when it tried to produce to partition orders-0: too few replicas are
+/// in sync`. The server's error message is preferred to the generic meaning of the error code. A report fills in `often`.
+fn observation(context: &Context, rejection: &ResponseError, is_retriable: bool) -> Sentence {
+    let error = if is_retriable {
+        Argument::RetriableError(rejection.code)
+    } else {
+        Argument::Error(rejection.code)
+    };
     let why = match error_message(rejection) {
         Some(words) => said(context, words).into(),
         None => meaning(context, rejection.code),
     };
     let meanwhile = absent_broker(context, rejection).map(|id| say!(" while broker {id} is out of service", id));
     say!(
-        "{who} cannot {purpose}{meanwhile}: {why}",
+        "{who} got {error}{often} when it tried to {purpose}{meanwhile}: {why}",
         who = sender_with_user(context),
+        error,
+        often = "",
         purpose = purpose(context, rejection),
         meanwhile,
         why
@@ -170,26 +180,20 @@ fn absent_broker(context: &Context, rejection: &ResponseError) -> Option<i32> {
     Some(node.id)
 }
 
-/// Kafka's name of the error, by which people search, and where to look.
-fn remedy(context: &Context, rejection: &ResponseError, is_retriable: bool) -> Sentence {
-    let advice = match absent_broker(context, rejection) {
-        Some(_) => "Try again when that broker is back. A lower replication factor works now, but risks data loss",
-        None => advice(
-            context.facts.kind.key,
-            rejection.code,
-            rejection.target(),
-            context.state,
-        ),
-    };
-    if advice.is_empty() || is_unverified_transaction(rejection) {
-        return say!("The error is {error}", error = Argument::Error(rejection.code));
+/// Where to look. It is empty if the usual advice for the code is known not to apply.
+fn remedy(context: &Context, rejection: &ResponseError) -> &'static str {
+    if absent_broker(context, rejection).is_some() {
+        return "Try again when that broker is back. A lower replication factor works now, but risks data loss";
     }
-    let error = if is_retriable {
-        Argument::RetriableError(rejection.code)
-    } else {
-        Argument::Error(rejection.code)
-    };
-    say!("The error is {error}. {advice}", error, advice)
+    if is_unverified_transaction(rejection) {
+        return "";
+    }
+    advice(
+        context.facts.kind.key,
+        rejection.code,
+        rejection.target(),
+        context.state,
+    )
 }
 
 /// Where to look for the reason of an error. Some codes have a meaning of their own for a coordinator (Kafka's

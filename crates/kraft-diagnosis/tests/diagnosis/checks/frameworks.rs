@@ -32,11 +32,7 @@ fn routine_rebalances_and_errors_have_no_entry() {
         report("connect-not-compacted").tables["errors"][0]["error"],
         "TOPIC_ALREADY_EXISTS"
     );
-    assert!(
-        report("tool-no-authorizer").notes[0]
-            .remedy
-            .contains("SECURITY_DISABLED")
-    );
+    assert!(report("tool-no-authorizer").notes[0].text.contains("SECURITY_DISABLED"));
 }
 
 #[test]
@@ -77,5 +73,5 @@ fn a_closed_request_has_its_version_and_nobody_is_said_to_wait() {
     let lines = problems.iter().map(|entry| format!("{}. {}", entry.text, entry.remedy));
     expect![[r#"
         Group telegraf_metrics_consumers has not completed a rebalance in 42 s, so Telegraf gets no partitions. Check the logs of the member and of the group coordinator
-        Connections to kafka2.shop.example/10.88.0.3:9092 are repeatedly closed while JoinGroup v1 requests are outstanding. See the server log. The client sent no ApiVersions request, so check its Kafka version setting"#]].assert_eq(&Vec::from_iter(lines).join("\n"));
+        Connections to broker 1 on kafka2.shop.example/10.88.0.3:9092 are repeatedly closed while requests are outstanding, such as JoinGroup v1. See the server log. The client sent no ApiVersions request, so check its Kafka version setting"#]].assert_eq(&Vec::from_iter(lines).join("\n"));
 }

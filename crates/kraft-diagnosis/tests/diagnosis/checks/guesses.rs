@@ -22,7 +22,7 @@ fn a_listener_that_serves_a_client_without_sasl_does_not_require_it() {
     let report = report_of_recording("proxy-closes-at-commit");
     assert_words(
         &report,
-        &["closed while OffsetCommit v7 requests are outstanding"],
+        &["closed while requests are outstanding, such as OffsetCommit v7"],
         &["requires SASL"],
     );
     assert_eq!(only_alarm(&report).count, Some(67));

@@ -116,7 +116,8 @@ fn one_voter_with_another_cluster_id_leaves_the_quorum_its_leader() {
 fn localhost_is_no_load_balancer() {
     assert_eq!(
         only_alarm(&report("voters-localhost")).remedy,
-        "Give each its own address in controller.quorum.voters and advertised.listeners"
+        "Give each its own address: in its advertised.listeners, and in controller.quorum.voters on all nodes. Keep the \
+         ids in that list as they are"
     );
 }
 

@@ -158,7 +158,8 @@ fn a_transaction_that_cannot_be_verified_is_no_lack_of_replicas() {
 
     let note = &report(&scenario).notes[0];
     assert!(note.text.ends_with(message), "{note}");
-    assert_eq!(&*note.remedy, "The error is NOT_ENOUGH_REPLICAS (19)");
+    assert!(note.text.contains("NOT_ENOUGH_REPLICAS (retriable)"), "{note}");
+    assert_eq!(&*note.remedy, "");
 }
 
 #[test]
@@ -167,10 +168,10 @@ fn a_broken_link_between_brokers_is_one_entry() {
     let outage = only_alarm(&report);
     assert_eq!(
         &*outage.text,
-        "10.83.0.2:9091 does not respond to Fetch requests in time, or its responses are lost"
+        "Broker 2 on 10.83.0.2:9091 does not respond to Fetch requests in time, or its responses are lost"
     );
     assert!(outage.remedy.starts_with("Check the network"), "{outage}");
-    for victim in ["cannot commit offsets", "cannot produce"] {
+    for victim in ["tried to commit offsets", "tried to produce"] {
         assert!(
             outage.related.iter().any(|entry| entry.text.contains(victim)),
             "{outage}"
@@ -185,12 +186,13 @@ fn an_outage_that_is_over_has_ended() {
     let outage = only_alarm(&report);
     assert_eq!(
         &*outage.text,
-        "10.83.0.2:9091 does not respond to Fetch requests in time, or its responses are lost"
+        "Broker 2 on 10.83.0.2:9091 does not respond to Fetch requests in time, or its responses are lost"
     );
     assert_eq!(outage.state, kraft_diagnosis::EntryState::Ended);
     assert_eq!(
         &*outage.related[0].text,
-        "Client orders-metrics-mailer cannot commit offsets for group orders-metrics-mailer: a request failed at 10.83.0.1:9092 after 5.0 s"
+        "Client orders-metrics-mailer got COORDINATOR_NOT_AVAILABLE (retriable) 4 times when it tried to commit offsets for \
+         group orders-metrics-mailer: a request failed at broker 1 on 10.83.0.1:9092 after 5.0 s"
     );
 }
 
@@ -212,14 +214,14 @@ fn what_goes_on_comes_before_what_is_over() {
 
 #[test]
 fn a_later_outage_leaves_the_times_of_an_earlier_one_as_they_are() {
-    let frames = |(seconds, position): (u64, usize)| {
+    let frames = |seconds: u64| {
         let report = report_until("two-outages", seconds);
-        let earlier = &report.warnings[position];
+        let earlier = &report.warnings[0];
         assert_eq!(earlier.rule, "controller_unresponsive", "{report}");
         assert_eq!(earlier.state, kraft_diagnosis::EntryState::Ended);
         [earlier.first_frame, earlier.last_frame]
     };
-    assert_eq!([(60, 0), (180, 1)].map(frames), [[119, 235]; 2]);
+    assert_eq!([60, 180].map(frames), [[119, 235]; 2]);
 }
 
 #[test]
@@ -250,7 +252,7 @@ fn an_error_that_has_done_damage_is_not_also_resolved() {
         exchange_produce(&mut scenario, connection, error, None, 0);
         scenario.pause(1000);
     }
-    assert_eq!(listed_rules(&report(&scenario)), [(Problems, "irreversible_error")]);
+    assert_eq!(listed_rules(&report(&scenario)), [(Problems, "request_failed")]);
 }
 
 #[test]

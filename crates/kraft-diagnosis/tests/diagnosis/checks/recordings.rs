@@ -115,7 +115,12 @@ const REPORTED: [(&str, ReportSection, &str, &str); 22] = [
         "closed_without_response",
         "likely ZooKeeper",
     ),
-    ("localhost-ipv6", Problems, "no_broker_found", "use 127.0.0.1"),
+    (
+        "localhost-ipv6",
+        Problems,
+        "no_broker_found",
+        "replace localhost with 127.0.0.1",
+    ),
     (
         "one-address",
         Problems,
@@ -294,7 +299,7 @@ fn activity_without_progress_is_reported() {
         (
             "tight-polling",
             Notes,
-            "Consumer app gets 250 empty Fetch responses per second from 10.0.0.1:9092, 1500 in total",
+            "Consumer app gets 250 empty Fetch responses per second from broker 1 on 10.0.0.1:9092, 1500 in total",
         ),
     ] {
         let report = report_of_recording(name);
@@ -409,7 +414,8 @@ fn problems_from_public_bug_reports_are_named_and_nothing_else() {
             .next()
             .unwrap_or_else(|| panic!("{name}: {report}"));
         assert_eq!((first_section, &*first.rule), (section, rule), "{name}: {report}");
-        assert!(first.to_string().contains(expected_text), "{name}: {report}");
+        let words = format!("{first} {}", first.generic_remedy);
+        assert!(words.contains(expected_text), "{name}: {report}");
         // The upgrade of a second feature is rejected, too.
         let expected: &[&str] = if name == "old-broker-blocks-upgrade" {
             &["request_failed"]

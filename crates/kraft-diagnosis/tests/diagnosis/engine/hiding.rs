@@ -132,33 +132,32 @@ fn all_slow_servers_are_named() {
 #[test]
 fn an_outage_and_the_loss_that_it_has_caused_have_their_own_times() {
     expect![[r#"
-        Problem 1, last seen: Partition fraud.changes-1 has likely lost at least one acknowledged record: 10.83.0.2:9092 had acknowledged offset 111, and then 10.83.0.3:9092 assigned offset 109. Client fraud-changes-api used acks=1.
+        Problem 1, last seen: Partition fraud.changes-1 has likely lost at least one acknowledged record: broker 2 on 10.83.0.2:9092 had acknowledged offset 111, and then broker 3 on 10.83.0.3:9092 assigned offset 109. Client fraud-changes-api used acks=1.
           When     22:40:49
           Fix      Unless the topic was deleted and created again, use acks=all. With acks=1, even a clean leader change can lose the latest records.
           Packets  frame.number in {237, 259, 296, 300}  (rule log_truncated)
-        Warning 1, ended: 10.83.0.2:9092 does not respond to ApiVersions requests in time, although TCP acknowledges them.
+        Warning 1, ended: Broker 2 on 10.83.0.2:9092 does not respond to ApiVersions requests in time, although TCP acknowledges them.
           When     22:40:19 to 22:40:49 (30 s), 3 times
           Fix      See its log. A thread dump shows where the request hangs.
-          Related  3 not shown. Add -v (tshark: -z kraft,report,verbose).
+          Related  3 not shown.
           Packets  frame.number in {87, 131, 217, 244}  (rule broker_hangs)"#]].assert_eq(&alarm_text(&report_of("loss-after-freeze")));
 }
 
 #[test]
 fn a_failed_sync_group_leads_with_the_error_and_its_advice() {
     expect![[r#"
-        Problem 1, ongoing: Client rdkafka cannot get its assignment in group billing: a request failed at kafka-1.shop.example/10.82.0.11:9092.
-          When     12:35:00 to 12:35:56 (57 s), 58 times
-          Fix      The error is COORDINATOR_NOT_AVAILABLE (retriable). Check the followers and the ISR of __consumer_offsets, to which the coordinator writes commits and assignments. That topic needs at least min.insync.replicas replicas in sync.
-          Related  1 not shown. Add -v (tshark: -z kraft,report,verbose).
+        Problem 1, ongoing: Client rdkafka got COORDINATOR_NOT_AVAILABLE (retriable) 58 times when it tried to get its assignment in group billing: a request failed at broker 1 on kafka-1.shop.example/10.82.0.11:9092.
+          When     12:35:00 to 12:35:56 (57 s)
+          Fix      Check the followers and the ISR of __consumer_offsets, to which the coordinator writes commits and assignments. That topic needs at least min.insync.replicas replicas in sync.
+          Related  1 not shown.
           Packets  frame.number in {45, 47, 677, 678}  (rule retriable_error)"#]].assert_eq(&alarm_text(&report_of("offsets-below-min-isr")));
 }
 
 #[test]
 fn the_reason_for_an_invalid_config_is_quoted() {
     expect![[r#"
-        Problem 1, ongoing: Client shop cannot create topic orders-dafd: Unknown topic config name: cleanup.polcy.
+        Problem 1, ongoing: Client shop got INVALID_CONFIG (40) when it tried to create topic orders-dafd: Unknown topic config name: cleanup.polcy.
           When     13:05:33
-          Fix      The error is INVALID_CONFIG (40). Check its name and its value.
           Packets  frame.number in {21, 23}  (rule request_failed)"#]]
     .assert_eq(&alarm_text(&report_of("unknown-config")));
 }

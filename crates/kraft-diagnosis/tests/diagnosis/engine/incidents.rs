@@ -92,10 +92,9 @@ fn damage_has_its_periods_and_does_not_swallow_a_later_incident() {
     producer.send(8, 0, 3000).work(30);
     producer.send(1, INVALID_PRODUCER_EPOCH, 0).work(60);
     expect![[r#"
-        Problem 1, last seen: Client shop got INVALID_PRODUCER_EPOCH (47) in the Produce response for orders-0 (repeatedly).
+        Problem 1, last seen: Client shop got INVALID_PRODUCER_EPOCH (47) repeatedly when it tried to produce to partition orders-0: the producer has an old epoch.
           When     22:13:31 to 22:13:32 (1 s), 22:15:05, 3 times
-          Fix      Check the broker log for what bumped this producer's epoch.
-          Packets  frame.number in {22, 162}  (rule irreversible_error)
+          Packets  frame.number in {22, 162}  (rule request_failed)
         Warning 1, ended: Requests to [::]:9093 are slow: responses take up to 3.0 s (Produce from shop).
           When     22:14:03 to 22:14:34 (31 s), 8 times
           Fix      Check that broker's log and request metrics.

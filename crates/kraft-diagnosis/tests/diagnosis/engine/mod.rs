@@ -6,6 +6,7 @@ mod incidents;
 mod log;
 mod past;
 mod problems;
+mod statements;
 mod status;
 mod variants;
 mod verdicts;

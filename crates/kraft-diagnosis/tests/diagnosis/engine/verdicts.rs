@@ -105,11 +105,11 @@ fn another_cluster_or_resource_does_not_end_a_failure() {
         isr-beside-other-cluster: Problems
           replica_out_of_sync, ongoing: Broker 3 has dropped out of the in-sync replicas (ISR) of orders-0, and has not returned
         rejected-in-sequence: Problems
-          request_failed, ongoing: Client client-id cannot be a member of group grp: SubscribedTopicRegex `[` is not a valid regular expression: missing closing ]
-          request_failed, ongoing: Client client-id cannot complete ConsumerGroupHeartbeat requests: GroupId can't be empty
+          request_failed, ongoing: Client client-id got INVALID_REGULAR_EXPRESSION (128) when it tried to be a member of group grp: SubscribedTopicRegex `[` is not a valid regular expression: missing closing ]
+          request_failed, ongoing: Client client-id got INVALID_REQUEST (42) when it tried to complete ConsumerGroupHeartbeat requests: GroupId can't be empty
         config-rejected: Problems
-          request_failed, ongoing: Client adminclient-7 cannot change the configuration of topic bar: Unknown topic config name: not.a.real.topic.config
-          request_failed, ongoing: Client adminclient-7 cannot change the configuration of topic baz: The topic 'baz' does not exist
+          request_failed, ongoing: Client adminclient-7 got INVALID_CONFIG (40) when it tried to change the configuration of topic bar: Unknown topic config name: not.a.real.topic.config
+          request_failed, ongoing: Client adminclient-7 got UNKNOWN_TOPIC_OR_PARTITION (3) when it tried to change the configuration of topic baz: The topic 'baz' does not exist
     "#]].assert_eq(&summary(&[
         "isr-beside-other-cluster",
         "rejected-in-sequence",
@@ -152,9 +152,9 @@ fn a_node_that_does_not_get_in_is_a_problem() {
 fn a_slow_period_has_its_own_numbers() {
     expect![[r#"
         slow-after-healthy: Problems
-          produce_slow, ongoing: 10.0.0.2:9092 takes 600 ms per Produce request from shop on average
+          produce_slow, ongoing: Broker 1 on 10.0.0.2:9092 takes 600 ms per Produce request from shop on average
         slow-in-the-middle: Warnings
-          produce_slow, ended: 10.0.0.2:9092 takes 518 ms per Produce request from shop on average
+          produce_slow, ended: Broker 1 on 10.0.0.2:9092 takes 518 ms per Produce request from shop on average
         slow-hiccup: Ok
     "#]]
     .assert_eq(&summary(&["slow-after-healthy", "slow-in-the-middle", "slow-hiccup"]));
@@ -164,17 +164,17 @@ fn a_slow_period_has_its_own_numbers() {
 fn an_offset_that_two_brokers_assign_is_a_loss() {
     expect![[r#"
         two-leaders-acknowledge: Problems
-          log_truncated, last seen: Partition cart.updated-0 has likely lost at least one acknowledged record: 10.83.0.2:9092 had acknowledged offset 212, and then 10.83.0.3:9092 assigned offset 205. Client cart-updated-api used acks=1
-          retriable_error, ongoing: Client media-updated-api (user app) cannot produce to partition media.updated-0: the request timed out on 10.83.0.2:9092
-          slow_responses, ongoing: Requests to 10.83.0.2:9092 are slow: responses take up to 21.1 s (Produce from media-updated-api)
+          log_truncated, last seen: Partition cart.updated-0 has likely lost at least one acknowledged record: broker 2 on 10.83.0.2:9092 had acknowledged offset 212, and then broker 3 on 10.83.0.3:9092 assigned offset 205. Client cart-updated-api used acks=1
+          retriable_error, ongoing: Client media-updated-api (user app) got REQUEST_TIMED_OUT (retriable) 3 times when it tried to produce to partition media.updated-0: the request timed out on broker 2 on 10.83.0.2:9092
+          slow_responses, ongoing: Requests to broker 2 on 10.83.0.2:9092 are slow: responses take up to 21.1 s (Produce from media-updated-api)
         offsets-busy-split: Problems
-          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 119, and then 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
+          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: broker 1 on 10.0.0.2:9092 had acknowledged offset 119, and then broker 2 on 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
         offsets-failover: Problems
-          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 119, and then 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
+          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: broker 1 on 10.0.0.2:9092 had acknowledged offset 119, and then broker 2 on 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
         offsets-far-back: Problems
-          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 100, and then 10.0.0.3:9092 assigned offset 30. Client shop used acks=1
+          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: broker 1 on 10.0.0.2:9092 had acknowledged offset 100, and then broker 2 on 10.0.0.3:9092 assigned offset 30. Client shop used acks=1
         offsets-stale-leader-second: Problems
-          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: 10.0.0.2:9092 had acknowledged offset 105, and then 10.0.0.3:9092 assigned offset 105. Client billing used acks=1
+          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: broker 1 on 10.0.0.2:9092 had acknowledged offset 105, and then broker 2 on 10.0.0.3:9092 assigned offset 105. Client billing used acks=1
     "#]].assert_eq(&summary(&[
         "two-leaders-acknowledge",
         "offsets-busy-split",
@@ -323,9 +323,9 @@ fn a_cluster_ends_before_the_next_one_that_has_its_addresses() {
             .filter(|line| line.starts_with("Problem") || line.contains("When")),
     );
     expect![[r#"
-        Problem 1, last seen: No leader, because voters 3001, 3002 are silent.
-          When     15:59:58 to 16:00:04 (6 s)
-        Problem 2, last seen: 127.0.0.1:9095 refuses all connections, but a controller uses port 9094.
-          When     15:59:46 to 16:00:04 (18 s), 36 times"#]]
+        Problem 1, last seen: 127.0.0.1:9095 refuses all connections, but a controller uses port 9094.
+          When     15:59:46 to 16:00:04 (18 s), 36 times
+        Problem 2, last seen: No leader, because voters 3001, 3002 are silent.
+          When     15:59:58 to 16:00:04 (6 s)"#]]
     .assert_eq(&lines.join("\n"));
 }

@@ -45,7 +45,7 @@ pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("broker_unregistered", "captures/versions/log-kafka-3.3.pcap"),
     Example::capture("broker_was_fenced", "captures/faults/one-cut-off.pcap"),
     Example::capture("cannot_register", "captures/faults/no-active-controller.pcap"),
-    Example::scenario("change_reverted", || reverts::set_retention(&reverts::BACK_AND_FORTH).analysis),
+    Example::capture("change_reverted", "captures/faults/config-reverted.pcap.zst"),
     Example::capture("controller_failed", "captures/faults/errors-v4.pcap"),
     Example::capture("duplicate_registration", "captures/faults/problem-duplicate-id.pcap"),
     Example::capture("epoch_changed", "captures/faults/problem-no-commit-3.3.pcap"),

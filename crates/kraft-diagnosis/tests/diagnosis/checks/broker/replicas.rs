@@ -81,7 +81,7 @@ fn the_controller_shows_a_new_acl_and_the_isrs_that_shrink_after_it() {
     assert_eq!(
         changes,
         [
-            "The ACL ALLOW DESCRIBE for User:monitor on CLUSTER kafka-cluster was created by adminclient-22",
+            "The ACL ALLOW DESCRIBE for User:monitor on CLUSTER kafka-cluster was created by adminclient-22 on 10.82.0.51",
             "The ISR of Yg3dNSGUSHK8rBSawBIusg-1 changed to 12",
             "The ISR of Yg3dNSGUSHK8rBSawBIusg-0 changed to 11",
             "The ISR of SVMC-PcLSzKBvEicx5r1aw-1 changed to 12",

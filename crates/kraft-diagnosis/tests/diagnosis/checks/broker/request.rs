@@ -184,9 +184,9 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "Features[1]",
         evidence_frame: Some(2),
-        text: "The broker supports group.version 2-3, but the finalized level is 1. Run an older Kafka release on \
-            this broker. Alternatively, raise the level with kafka-features.sh upgrade, which usually cannot be \
-            undone. The controller will likely reject the registration with UNSUPPORTED_VERSION (35)",
+        text: "The broker supports group.version 2-3, but the finalized level is 1. Go back to an older Kafka \
+               release on this broker. Alternatively, raise the level with kafka-features.sh upgrade, which usually \
+               cannot be undone. The controller will likely reject the registration with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         // Without log directories, the controller rejects the request with another error first.

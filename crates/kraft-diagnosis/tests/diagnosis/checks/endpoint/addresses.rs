@@ -29,8 +29,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| _ = discover_brokers(scenario, &[9092, 9094]),
         field: "",
         evidence_frame: None,
-        text: "Brokers 1, 2 advertise the same address, localhost:9092. Each needs its own address in \
-               advertised.listeners, unless a proxy there routes to the leaders",
+        text: "Brokers 1, 2 advertise the same address, localhost:9092. Unless a proxy there routes to the leaders, \
+               each broker that does not listen at that address needs its own one in advertised.listeners",
     },
 ];
 

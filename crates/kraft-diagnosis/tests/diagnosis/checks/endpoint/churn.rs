@@ -32,7 +32,7 @@ fn a_reconnect_loop_says_what_its_repeats_have_in_common() {
     let reconnects = related.find(|entry| entry.rule == "reconnect_loop");
     assert_eq!(
         reconnects.expect("the resets should be reported").text.to_string(),
-        "Client rdkafka keeps closing its connection to 10.81.0.1:9092, 10 times in 36 s (every 4.0 s), each time at a \
+        "Client rdkafka keeps closing its connection to broker 1 on 10.81.0.1:9092, 10 times in 36 s (every 4.0 s), each time at a \
          Fetch response of 12167 bytes"
     );
 }

@@ -16,8 +16,10 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: None,
-        text: "[::]:9093 speaks TLS, but the client speaks plaintext. Configure the controller listener in \
-               listener.security.protocol.map for SSL (with SASL: SASL_SSL), with a truststore and perhaps a keystore",
+        text: "[::]:9093 speaks TLS, but the client speaks plaintext. If this has worked before, undo the last \
+               change, be it on the client or on the server. Otherwise, on the client, configure the controller \
+               listener in listener.security.protocol.map for SSL (with SASL: SASL_SSL), with a truststore and \
+               perhaps a keystore",
     },
     Pair {
         rule: "http_response",

@@ -122,7 +122,7 @@ fn a_group_is_not_empty_because_its_coordinator_has_stopped() {
         scenario.request(other, 0, &ApiVersionsRequest::default());
         first_cell(&scenario, "groups", "State")
     };
-    assert_eq!([Side::A, Side::B].map(state_after_close_by), ["empty", ""]);
+    assert_eq!([Side::A, Side::B].map(state_after_close_by), ["no members seen", ""]);
 }
 
 #[test]

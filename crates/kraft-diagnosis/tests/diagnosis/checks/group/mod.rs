@@ -7,8 +7,6 @@ mod rebalances;
 mod silent;
 mod unassigned;
 
-use kraft_net::Side;
-
 use super::example::Example;
 use super::pair::Pair;
 
@@ -17,7 +15,7 @@ pub(super) const PAIRS: &[&[Pair]] = &[idle::PAIRS, leaving::PAIRS];
 #[rustfmt::skip]
 pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("commit_after_leave", "captures/faults/report-late-poll-new-protocol.pcap"),
-    Example::scenario("group_abandoned", || unassigned::produce_after_close(Side::A).analysis),
+    Example::capture("group_abandoned", "captures/faults/last-consumer-killed.pcap.zst"),
     Example::scenario("join_rejected", || coordinator::keep_joining().analysis),
     Example::capture("max_poll_interval_exceeded", "captures/faults/clients-late-poll.pcap"),
     Example::capture("member_churn", "captures/faults/report-unknown-magic-byte.pcap"),

@@ -33,7 +33,8 @@ fn each_mistake_is_the_first_entry_and_names_its_sender() {
         assert!(entry.text.contains(mistake.words), "{report}");
         assert!(list.iter().all(is_violation), "{report}");
 
-        let sender = entry.text.split(' ').next().unwrap_or_default();
+        let from_address = entry.text.strip_prefix("Broker 1 on ").unwrap_or(&entry.text);
+        let sender = from_address.split(' ').next().unwrap_or_default();
         if mistake.name.starts_with("resp-") {
             assert_eq!(entry.component.kind, ComponentKind::Endpoint, "{report}");
             assert!(entry.component.name.ends_with(&format!(" to {sender}")), "{report}");

@@ -23,8 +23,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| respond_as_leaders(scenario, [1, 1]),
         field: "",
         evidence_frame: None,
-        text: "[::]:9093 has responded as several controllers: 1 and 2. If this is a load balancer or a service, list each \
-            controller's own address instead in controller.quorum.voters or controller.quorum.bootstrap.servers",
+        text: "[::]:9093 has responded as several controllers: 1 and 2. If this is a load balancer or a service, \
+               use each controller's own address instead: in its advertised.listeners, and in \
+               controller.quorum.voters on all nodes. Keep the ids in that list as they are",
     },
 ];
 

@@ -83,7 +83,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_snapshot(scenario, 29_999),
         field: "",
         evidence_frame: Some(1),
-        text: "Node 9 fetches the metadata snapshot slowly. Its metadata is stale until the transfer completes",
+        text: "Node 9 fetches the metadata snapshot slowly. Check the throughput of its link. Its metadata is stale \
+               until the transfer completes, and a broker that is starting exits after \
+               initial.broker.registration.timeout.ms",
     },
     Pair {
         rule: "duplicate_controller_id",
@@ -106,7 +108,8 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "",
         evidence_frame: None,
         text: "Node 9 stopped and restarted after it learned that node 2 is the leader. See its log. If it has \
-               controller.quorum.voters, the ids there must include the leader's node.id",
+               controller.quorum.voters, give it the list that the leader has, and leave the other nodes as they \
+               are",
     },
     Pair {
         rule: "snapshot_fetch_loop",
@@ -122,8 +125,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(1),
-        text: "Node 9 keeps restarting the metadata snapshot fetch. See its log. If the requests time out, check the \
-            network throughput, or raise controller.quorum.request.timeout.ms",
+        text: "Node 9 keeps restarting the metadata snapshot fetch. See its log. If the requests time out, check \
+               the network throughput, or raise controller.quorum.request.timeout.ms on this node",
     },
 ];
 

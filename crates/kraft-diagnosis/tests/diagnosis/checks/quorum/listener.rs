@@ -17,6 +17,7 @@ pub(super) const PAIRS: &[Pair] = &[Pair {
     },
     field: "",
     evidence_frame: None,
-    text: "raft-client-2 is connected to a broker ([::]:9093), not a controller. Use the port of the controller \
-               listener in controller.quorum.voters or controller.quorum.bootstrap.servers",
+    text: "raft-client-2 is connected to a broker ([::]:9093), not a controller. On the node that connects, use \
+               the port of the controller listener in controller.quorum.voters or \
+               controller.quorum.bootstrap.servers",
 }];

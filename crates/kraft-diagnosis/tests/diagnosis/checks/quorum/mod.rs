@@ -53,6 +53,8 @@ pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("quorum_without_leader", "captures/faults/problem-no-majority-3.9.pcap"),
     Example::capture("raft_at_broker", "captures/faults/problem-broker-port-3.3.pcap"),
     Example::capture("removed_voter_running", "captures/faults/problem-removed-voter.pcap"),
+    Example::capture("shared_address", "captures/faults/controllers-behind-balancer.pcap.zst"),
+    Example::capture("snapshot_slow", "captures/faults/snapshot-over-slow-link.pcap.zst"),
     Example::capture("vote_granted", "captures/faults/failover-kafka-4.4.pcap"),
     Example::capture("vote_rejected", "captures/faults/failover-kafka-4.4.pcap"),
     Example::capture("voter_added", "captures/healthy/controllers-kafka-3.9.pcap"),

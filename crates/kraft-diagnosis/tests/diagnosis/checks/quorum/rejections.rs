@@ -23,8 +23,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_from_listener(scenario, &CONTROLLER_APIS, 6),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: Some(2),
-        text: "Node 2 is connected to a broker ([::]:9093), not a controller. Use the port of the controller listener \
-               in controller.quorum.voters or controller.quorum.bootstrap.servers",
+        text: "Node 2 is connected to a broker ([::]:9093), not a controller. On the node that connects, use the \
+               port of the controller listener in controller.quorum.voters or controller.quorum.bootstrap.servers",
     },
     Pair {
         rule: "wrong_listener",
@@ -32,8 +32,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error(6)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Node 2 is likely connected to a broker ([::]:9093), not a controller. Use the port of the controller \
-               listener in controller.quorum.voters or controller.quorum.bootstrap.servers",
+        text: "Node 2 is likely connected to a broker ([::]:9093), not a controller. On the node that connects, use \
+               the port of the controller listener in controller.quorum.voters or \
+               controller.quorum.bootstrap.servers",
     },
     Pair {
         // Other topics come and go.
@@ -46,8 +47,9 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "The client is likely connected to a broker ([::]:9093), not a controller. Use the port of the \
-               controller listener in controller.quorum.voters or controller.quorum.bootstrap.servers",
+        text: "The client is likely connected to a broker ([::]:9093), not a controller. On the node that connects, \
+               use the port of the controller listener in controller.quorum.voters or \
+               controller.quorum.bootstrap.servers",
     },
     Pair {
         rule: "quorum_voter_set",
@@ -55,8 +57,12 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_vote(scenario, 1, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 and node 3001 disagree on who the voters are. controller.quorum.voters must be \
-            the same on all nodes",
+        text: "Controller [::]:9093 and node 3001 disagree on who the voters are. On each node whose \
+               controller.quorum.voters was changed, go back to the list with which the quorum has last worked, and \
+               stop the controllers that are not in that list. On a combined node, that also stops the broker, so \
+               first check that it has no partition's only replica. Do not give a new list to the other nodes: a \
+               static quorum cannot be resized by editing it, and its controllers would exit at their next start. \
+               If the quorum has never worked, give all nodes the same list",
     },
     Pair {
         rule: "quorum_voter_set",
@@ -64,8 +70,12 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_truncated_vote(scenario, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 and the sender disagree on who the voters are. controller.quorum.voters must be \
-            the same on all nodes",
+        text: "Controller [::]:9093 and the sender disagree on who the voters are. On each node whose \
+               controller.quorum.voters was changed, go back to the list with which the quorum has last worked, and \
+               stop the controllers that are not in that list. On a combined node, that also stops the broker, so \
+               first check that it has no partition's only replica. Do not give a new list to the other nodes: a \
+               static quorum cannot be resized by editing it, and its controllers would exit at their next start. \
+               If the quorum has never worked, give all nodes the same list",
     },
     Pair {
         rule: "quorum_voter_key",
@@ -84,7 +94,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_vote_without_directory(scenario, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 is not voter 3002. Compare node.id and controller.quorum.voters on all controllers",
+        text: "Controller [::]:9093 is not voter 3002. Compare node.id and controller.quorum.voters on all \
+               controllers. On one that was changed, go back to the last configuration that worked",
     },
     Pair {
         rule: "quorum_voter_key",

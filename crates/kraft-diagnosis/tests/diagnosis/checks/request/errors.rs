@@ -161,7 +161,7 @@ fn every_fatal_error_is_a_problem_at_once_and_is_named() {
         let meaning = ErrorCode::from_code(code).unwrap_or(&ErrorCode::UNKNOWN).meaning;
         let meaning = meaning.replace("the server", "[::]:9093");
         let is_explained =
-            entry.headline().contains(&meaning) && entry.remedy.contains(name) && !entry.remedy.contains('`');
+            entry.headline().contains(&meaning) && entry.headline().contains(name) && !entry.remedy.contains('`');
         assert!(is_explained || entry.rule != "request_failed", "{name}: {entry}");
     }
 }

@@ -26,8 +26,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| produce_to_non_leader(scenario, &[9092, 9094], 100),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
-        text: "Likely: Brokers 1, 2 advertise the same address, localhost:9092. Requests that reach the wrong broker \
-            get NOT_LEADER_OR_FOLLOWER (6). Give each its own address in advertised.listeners",
+        text: "Likely: Brokers 1, 2 advertise the same address, localhost:9092. Requests that reach the wrong \
+               broker get NOT_LEADER_OR_FOLLOWER (6). On each broker that does not listen at that address, set \
+               advertised.listeners to one that reaches it",
     },
 ];
 

@@ -30,8 +30,11 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| sasl_handshake(scenario, false, 0, &["PLAIN", "SCRAM-SHA-256"]),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL mechanism SCRAM-SHA-256 is not enabled on [::]:9093, only PLAIN, GSSAPI. Compare \
-               sasl.enabled.mechanisms and sasl.mechanism",
+        text: "SASL mechanism SCRAM-SHA-256 is not enabled on [::]:9093, only PLAIN, GSSAPI. If this has worked \
+               before, undo the last change, be it on the client or on the server. Otherwise, on the client, set \
+               sasl.mechanism to an enabled one for which it has credentials. PLAIN without TLS sends them \
+               unencrypted. You can instead add this mechanism to sasl.enabled.mechanisms on all servers, with its \
+               JAAS configuration, and keep those that are listed",
     },
     Pair {
         rule: "sasl_mechanism",
@@ -39,8 +42,11 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| sasl_handshake(scenario, true, 0, &["PLAIN"]),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The SASL mechanism is not enabled on [::]:9093, only PLAIN. Compare sasl.enabled.mechanisms and \
-               sasl.mechanism",
+        text: "The SASL mechanism is not enabled on [::]:9093, only PLAIN. If this has worked before, undo the last \
+               change, be it on the client or on the server. Otherwise, on the client, set sasl.mechanism to an \
+               enabled one for which it has credentials. PLAIN without TLS sends them unencrypted. You can instead \
+               add this mechanism to sasl.enabled.mechanisms on all servers, with its JAAS configuration, and keep \
+               those that are listed",
     },
     Pair {
         rule: "sasl_mechanism",
@@ -48,7 +54,11 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| sasl_handshake(scenario, false, 34, &[]),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL mechanism SCRAM-SHA-256 is not enabled on [::]:9093. Compare sasl.enabled.mechanisms and sasl.mechanism",
+        text: "SASL mechanism SCRAM-SHA-256 is not enabled on [::]:9093. If this has worked before, undo the last \
+               change, be it on the client or on the server. Otherwise, on the client, set sasl.mechanism to an \
+               enabled one for which it has credentials. PLAIN without TLS sends them unencrypted. You can instead \
+               add this mechanism to sasl.enabled.mechanisms on all servers, with its JAAS configuration, and keep \
+               those that are listed",
     },
     Pair {
         rule: "sasl_failed",
@@ -90,8 +100,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_after_authentication(scenario, ALICE, 60_000),
         field: "",
         evidence_frame: Some(4),
-        text: "The SASL session of alice had expired before this request. The client must re-authenticate in time, \
-            or Kafka closes the connection (KIP-368)",
+        text: "A request was sent after the SASL session of alice had expired. The client must re-authenticate in \
+               time, or Kafka closes the connection (KIP-368)",
     },
     Pair {
         // Re-authenticating in time starts a new session.
@@ -106,8 +116,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(4),
-        text: "The SASL session had expired before this request. The client must re-authenticate in time, or Kafka \
-            closes the connection (KIP-368)",
+        text: "A request was sent after the SASL session had expired. The client must re-authenticate in time, or \
+               Kafka closes the connection (KIP-368)",
     },
     Pair {
         rule: "sasl_not_used",
@@ -115,9 +125,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| client_sasl_handshake(scenario, 33),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "[::]:9093 does not use SASL, but a client tries to authenticate. Use the port of a SASL listener. For \
-            this one, security.protocol has to be SSL or PLAINTEXT, so the client loses its SASL identity, and with \
-            PLAINTEXT its data is unencrypted",
+        text: "[::]:9093 does not use SASL, but a client tries to authenticate. If this has worked before, undo the \
+               last change, be it on the client or on the server. Otherwise, give the client the port of a SASL \
+               listener, and leave this one to those who use it. You can instead set the client's security.protocol \
+               to SSL or PLAINTEXT, so that it loses its SASL identity. With PLAINTEXT, its data is unencrypted",
     },
 ];
 

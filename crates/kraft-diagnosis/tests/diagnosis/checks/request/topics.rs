@@ -2,7 +2,7 @@
 
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 use kraft_testing::recordings::{only_alarm, report_of_case, report_of_recording};
-use kraft_testing::reports::{problem_rules, verbose};
+use kraft_testing::reports::problem_rules;
 use kraft_testing::scenario::Scenario;
 use kraft_testing::scenes::clients::{connect_client, exchange_metadata};
 
@@ -56,9 +56,10 @@ fn a_topic_name_with_a_trailing_space_is_quoted() {
 
 #[test]
 fn an_offset_fetch_without_an_error_does_not_show_that_a_topic_exists() {
-    let report = verbose(&report_of_case("symptom-empty-assignment"));
-    assert!(report.contains("cannot use topic jobs"), "{report}");
-    assert!(!report.contains("can use topic jobs"), "{report}");
+    let events = report_of_case("symptom-empty-assignment").events;
+    let has_event = |words| events.iter().any(|event| event.text.contains(words));
+    assert!(has_event("when it tried to use topic jobs"), "{events:?}");
+    assert!(!has_event("can use topic jobs"), "{events:?}");
 }
 
 /// Looks up a missing topic twice, `seconds` apart.

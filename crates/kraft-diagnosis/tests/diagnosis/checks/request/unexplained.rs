@@ -27,8 +27,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| produce(scenario, 19, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
-        text: "Client shop cannot produce to partition orders-0: the broker is not its leader. The error is \
-               NOT_LEADER_OR_FOLLOWER (retriable). Compare with the leader in its Metadata responses",
+        text: "Client shop got NOT_LEADER_OR_FOLLOWER (retriable) when it tried to produce to partition orders-0: \
+               the broker is not its leader. Compare with the leader in its Metadata responses",
     },
     Pair {
         rule: "request_failed",
@@ -36,8 +36,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| produce(scenario, 46, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
-        text: "Client shop cannot produce to partition orders-0: earlier batches from this producer are missing. The \
-               error is OUT_OF_ORDER_SEQUENCE_NUMBER (45). See the producer log for earlier batches that have failed",
+        text: "Client shop got OUT_OF_ORDER_SEQUENCE_NUMBER (45) when it tried to produce to partition orders-0: \
+               the batch does not have the sequence number that the broker expects. The producer sends it again if \
+               it is retrying an earlier batch. Otherwise, see its log",
     },
     Pair {
         rule: "request_failed",
@@ -45,8 +46,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| update_features(scenario, 41),
         field: "Results[0].ErrorCode",
         evidence_frame: None,
-        text: "Client admin cannot change feature metadata.version: Broker 2 only supports versions 1-19. The error \
-            is INVALID_UPDATE_VERSION (95). See the active controller log",
+        text: "Client admin got INVALID_UPDATE_VERSION (95) when it tried to change feature metadata.version: \
+               Broker 2 only supports versions 1-19. See the active controller log",
     },
     Pair {
         rule: "request_failed",
@@ -54,8 +55,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| unregister_broker(scenario, 0),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Client admin cannot unregister a broker: no broker with this id is registered. The error is \
-               BROKER_ID_NOT_REGISTERED (102). Check the id (kafka-cluster.sh list-endpoints)",
+        text: "Client admin got BROKER_ID_NOT_REGISTERED (102) when it tried to unregister a broker: no broker with \
+               this id is registered. Check the id (kafka-cluster.sh list-endpoints)",
     },
     Pair {
         rule: "request_failed",
@@ -69,7 +70,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| alter_topic_config(scenario, "orders", ""),
         field: "Responses[0].ErrorCode",
         evidence_frame: None,
-        text: "Client admin cannot change the configuration of topic orders: Invalid value plenty for configuration segment.bytes: Not a number of type INT. The error is INVALID_CONFIG (40). Check its name and its value",
+        text: "Client admin got INVALID_CONFIG (40) when it tried to change the configuration of topic orders: \
+               Invalid value plenty for configuration segment.bytes: Not a number of type INT. Check its name and \
+               its value",
     },
     Pair {
         rule: "request_failed",
@@ -77,8 +80,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| forward_create_topics(scenario, 29),
         field: "ResponseData..Topics[0].ErrorCode",
         evidence_frame: None,
-        text: "Client admin (user alice) cannot create topic orders: Replication factor: 3 larger than available \
-               brokers: 1. The error is INVALID_REPLICATION_FACTOR (38). Check that all brokers are running: the factor must be between 1 and their number",
+        text: "Client admin (user alice) got INVALID_REPLICATION_FACTOR (38) when it tried to create topic orders: \
+               Replication factor: 3 larger than available brokers: 1. Check that all brokers are running: the \
+               factor must be between 1 and their number",
     },
     Pair {
         rule: "expected_error",
@@ -86,7 +90,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| create_topic(scenario, 38),
         field: "Topics[0].ErrorCode",
         evidence_frame: None,
-        text: "Client admin cannot create topic orders: the topic already exists. The error is TOPIC_ALREADY_EXISTS (36)",
+        text: "Client admin got TOPIC_ALREADY_EXISTS (36) when it tried to create topic orders: the topic already \
+               exists",
     },
 ];
 
@@ -136,7 +141,7 @@ fn nobody_is_told_to_create_an_internal_topic() {
     assert_eq!(remedy_for("__orders"), "Check the name, or create the topic");
     assert_eq!(
         remedy_for("__consumer_offsets"),
-        "The error is UNKNOWN_TOPIC_OR_PARTITION (retriable). Brokers create this topic on first use, if there are \
+        "Brokers create this topic on first use, if there are \
          enough brokers for its replication factor"
     );
 }
