@@ -53,7 +53,7 @@ or run ./install.sh. (kraftshark alone does not need it: cargo build --no-defaul
         generate_bindings(&include_paths);
         compile_shim(&include_paths);
         configure_linker();
-        println!("cargo:rerun-if-env-changed=CI");
+        println!("cargo:rerun-if-env-changed=KRAFT_WERROR");
     }
 
     /// The folders with the headers of Wireshark and GLib.
@@ -138,8 +138,9 @@ or run ./install.sh. (kraftshark alone does not need it: cargo build --no-defaul
             .includes(include_paths)
             .warnings(true)
             .extra_warnings(true)
-            // Warnings of newer compilers must not break a user's build, only CI.
-            .warnings_into_errors(env::var_os("CI").is_some())
+            // Warnings of newer compilers and headers must not break a user's build. The variable `CI` would not do,
+            // because users' pipelines set it, too.
+            .warnings_into_errors(env::var_os("KRAFT_WERROR").is_some())
             .compile("kraft_shim");
     }
 

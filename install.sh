@@ -90,17 +90,22 @@ put_plugin() (
 )
 
 # All copies of the plugin, for all versions of Wireshark. If tshark is gone, looks in the usual folders.
+# Each path ends with a null byte, because the name of a folder may contain a newline.
 copies() {
-    local folders
+    local folders folder copy
     mapfile -t folders < <(plugin_folder Personal; plugin_folder Global)
     ((${#folders[@]} > 0)) || folders=({~/.local,/usr,/usr/local}/lib{,64,/*-linux-gnu}/wireshark/plugins/4.0/epan)
-    find "${folders[@]%/*/epan}" -path '*/epan/kraft.so*' 2>/dev/null || true
+    for folder in "${folders[@]}"; do
+        for copy in "${folder%/*/epan}"/*/epan/kraft.so; do
+            [[ ! -f $copy ]] || printf '%s\0' "$copy"
+        done
+    done
 }
 
 # After an upgrade of Wireshark, the copy for the old version is still there. And the copy for all users hides a personal one.
 warn_of_other_copies() {
     local copy
-    while read -r copy; do
+    while IFS= read -r -d '' copy; do
         [[ $copy -ef $1 ]] ||
             warn "There is another copy of the plugin, which this Wireshark does not use. If you do not need it: rm ${copy@Q}"
     done < <(copies)
@@ -159,16 +164,23 @@ warn_of_path() {
 
 # --- Profile ---------------------------------------------------------------------------------------------------------
 
-# Users change their profiles, so an existing one is never overwritten.
+# Deletes the files of our profile from a folder, and then that folder. Fails if other files are left.
+delete_profile() {
+    local file
+    for file in "$PROFILE"/*; do rm -f -- "$1/${file##*/}" 2>/dev/null || return; done
+    rmdir -- "$1" 2>/dev/null
+}
+
+# Users change their profiles, so an existing one is never overwritten. It may be a link to a disk that is not mounted.
 put_profile() {
     local folder=$1
     step "Installing the Wireshark profile KRaft (columns, colors and filter buttons)"
-    if [[ -e $folder ]]; then
+    if [[ -e $folder || -L $folder ]]; then
         say "$folder already exists and is not changed"
     elif mkdir -p "$folder" && install -m 644 -t "$folder" "$PROFILE"/*; then
         say "$folder"
     else
-        rm -rf -- "$folder" # the next run must not take a part of the profile for a changed one
+        delete_profile "$folder" || true # the next run must not take a part of the profile for a changed one
         warn "The profile could not be copied to $folder. The plugin works without it."
         return
     fi
@@ -196,32 +208,36 @@ is_profile_unchanged() (
 
 # --- Removing --------------------------------------------------------------------------------------------------------
 
-# Removes a file or folder of ours, then the empty folders that it leaves, up to the one called `wireshark`. Other folders stay.
-remove() {
+# Removes the folder of a path if it is empty, and so on, up to the one called `wireshark`. Other folders stay.
+remove_empty_parents() {
     local folder=${1%/*} top=${1%/wireshark/*}
-    if ! rm -rf -- "$1" 2>/dev/null; then
+    [[ -n $(package_of "$folder") ]] || (cd "$top" && rmdir --parents ".${folder#"$top"}") 2>/dev/null || true
+}
+
+# Removes a file of ours.
+remove() {
+    if ! rm -f -- "$1" 2>/dev/null; then
         left+=("$1")
         return
     fi
     say "removed $1"
     # The folders of the command are shared with other programs.
-    [[ ${1##*/} == kraft.so* || ${1##*/} == KRaft ]] || return 0
-    [[ -n $(package_of "$folder") ]] || (cd "$top" && rmdir --parents ".${folder#"$top"}") 2>/dev/null || true
+    [[ ${1##*/} != kraft.so ]] || remove_empty_parents "$1"
 }
 
-# The installed files of the command. A folder with such a name is the user's.
+# The installed files of the command, each with a null byte. A folder with such a name is the user's.
 command_files() {
     local name file
     for name in "$COMMAND" "${SHARED_FILES[@]}"; do
         for file in {"$(prefix Personal)","$(prefix Global)"}/"$name"; do
-            [[ ! -f $file ]] || printf '%s\n' "$file"
+            [[ ! -f $file ]] || printf '%s\0' "$file"
         done
     done
 }
 
 remove_programs() {
     local copy package
-    while read -r copy; do
+    while IFS= read -r -d '' copy; do
         found=yes package=$(owner_of "$copy")
         if [[ -n $package ]]; then
             say "$copy belongs to the package $package and was not removed. To remove it: sudo apt purge $package"
@@ -237,10 +253,13 @@ remove_profiles() {
     while read -r folder; do
         if [[ ! -d $folder || -n $(package_of "$folder/preferences") ]]; then
             continue
-        elif is_profile_unchanged "$folder"; then
-            remove "$folder"
-        else
+        elif [[ -L $folder ]] || ! is_profile_unchanged "$folder"; then
             say "kept $folder, because it is not as installed"
+        elif delete_profile "$folder"; then
+            say "removed $folder"
+            remove_empty_parents "$folder"
+        else
+            left+=("$folder")
         fi
     done < <(profile_folders)
 }
@@ -340,6 +359,7 @@ install_both() {
     if ((status != 0)); then
         warn "Continuing with kraftshark alone."
         install_command
+        warn_if_untested
         die "Only kraftshark was installed. For the plugin, see the first error above."
     fi
     put_profile "$(profile_folder "$whose")"
@@ -350,6 +370,7 @@ install_both() {
     show_registration
     show_report "$prefix/$COMMAND"
     say "The plugin has the same report: Kafka > Diagnosis, or tshark -q -r $CAPTURE -z kraft,report"
+    warn_if_untested
     warn_of_path "$prefix/$COMMAND"
 }
 

@@ -239,6 +239,14 @@ class Unix(Installer):
         self.assertIn("not in PATH", self.install())
         self.assertNotIn("not in PATH", self.install(PATH=f"{self.kraftshark.parent}:{self.program.parent}:{os.environ['PATH']}"))
 
+    def test_does_not_write_through_a_link_with_its_temporary_name(self):
+        target = self.home / "notes"
+        target.write_text("mine")
+        self.plugin.parent.mkdir(parents=True)
+        self.plugin.with_name("kraft.so.new").symlink_to(target)
+        self.install()
+        self.assertEqual((target.read_text(), self.plugin.read_text()), ("mine", "a plugin"))
+
     def test_keeps_the_old_command_if_the_new_one_does_not_run(self):
         self.install()
         self.kraftshark.write_text("old")

@@ -89,7 +89,7 @@ in_root() {
 lent_environment() {
     local name
     printf '%s\n' HOME=/root LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin \
-        CARGO_HOME="$HOME_THERE/cargo" KRAFT_SWEEP=few
+        CARGO_HOME="$HOME_THERE/cargo" KRAFT_SWEEP=few KRAFT_WERROR=1
     # The timestamp of the package. The copy of the checkout has no git history, so it cannot find out itself.
     git -c safe.directory="$PWD" log -1 --format=SOURCE_DATE_EPOCH=%ct 2>/dev/null || true
     while read -r name; do

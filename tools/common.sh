@@ -57,7 +57,7 @@ cargo_home() { as_builder sh -c 'echo "${CARGO_HOME:-$HOME/.cargo}"'; }
 with_cargo() {
     local name settings=()
     # sudo clears the environment.
-    for name in KRAFT_SWEEP UPDATE_EXPECT CARGO_INCREMENTAL; do
+    for name in KRAFT_SWEEP KRAFT_WERROR UPDATE_EXPECT CARGO_INCREMENTAL; do
         if [[ -v $name ]]; then settings+=("$name=${!name}"); fi
     done
     as_builder env PATH="${cargo%/*}:$PATH" "${settings[@]}" "$@"

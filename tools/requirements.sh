@@ -1,7 +1,7 @@
 # What is needed to build and test the plugin, and how to install it. common.sh sources this file.
 # shellcheck shell=bash
 
-readonly OLDEST_WIRESHARK=4.0
+readonly OLDEST_WIRESHARK=4.0 NEWEST_WIRESHARK=4.6 # the minor versions that were tested
 readonly FOR_COMMAND=(compiler certificates cargo)
 readonly FOR_PLUGIN=(tshark pkg-config headers libclang)
 readonly TO_BUILD=("${FOR_PLUGIN[@]}" "${FOR_COMMAND[@]}")
@@ -243,5 +243,16 @@ provide() {
     fi
     cargo=$(find_cargo)
     say "cargo $(version_of "$cargo") ($cargo)"
-    if [[ " $* " == *' tshark '* ]]; then say "Wireshark $(version_of tshark), headers $(headers_version)"; fi
+    if [[ " $* " == *' tshark '* ]]; then
+        say "Wireshark $(version_of tshark), headers $(headers_version)"
+        warn_if_untested
+    fi
+}
+
+# A newer Wireshark may break the build, or change results without an error.
+warn_if_untested() {
+    local version
+    version=$(version_of tshark) || true
+    at_least "$NEWEST_WIRESHARK" "$(minor_of "$version")" ||
+        warn "The plugin has not been tested with Wireshark $version, only up to $NEWEST_WIRESHARK."
 }

@@ -24,7 +24,8 @@ stop() {
 # Copies only the content: macOS marks downloaded files, and refuses to run or load them. A running program keeps the old file.
 copy() {
     [ -r "$1" ] || stop "$1 is missing or cannot be read. Unpack the whole archive again, then try again."
-    if ! { mkdir -p "${2%/*}" && cat "$1" >"$2.new" && mv -f "$2.new" "$2"; }; then
+    # The temporary name may be a link to another file, which must not be overwritten.
+    if ! { mkdir -p "${2%/*}" && rm -f "$2.new" && cat "$1" >"$2.new" && mv -f "$2.new" "$2"; }; then
         rm -f "$2.new" 2>/dev/null || true
         stop "$2 cannot be written, for the reason above. Check the free space and the permissions of its folder, then try again."
     fi

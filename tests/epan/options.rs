@@ -364,6 +364,18 @@ fn bytes_outside_of_messages_keep_their_protocol_in_the_list_of_layers() {
     );
 }
 
+/// A gate that is a layer would hide TCP from the dissector, which then has no sequence numbers.
+#[test]
+fn no_gate_is_in_the_list_of_layers() {
+    // Kafka on port 9092 and on other ports, and TLS.
+    for (name, expected) in [("healthy-clients.pcap", ":tcp:kraft"), ("tls-no-sasl.pcap", ":tcp:tls")] {
+        let file = tshark().readable_copy(&bundled(name));
+        let layers = tshark().run(&["-n", "-r", &file, "-T", "fields", "-e", "frame.protocols"]);
+        assert!(layers.contains(expected), "{name}");
+        assert_eq!(layers.lines().find(|line| line.contains("kraft.")), None, "{name}");
+    }
+}
+
 /// Asserts that tshark prints the same for each packet as with a report, which turns on the whole analysis.
 fn assert_same_as_with_report(capture: &Path, options: &[&str]) {
     let file = tshark().readable_copy(capture);

@@ -1,7 +1,7 @@
 //! Tests install.sh and the scripts that it calls. Each test stubs the functions that inspect the machine, and runs one step.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -361,6 +361,93 @@ fn uninstalling_removes_only_empty_folders_of_wireshark() {
 
     assert!(run.status.success(), "{run:?}");
     assert!(home.join("lib").exists() && !home.join("lib/wireshark").exists());
+}
+
+#[test]
+fn uninstalling_removes_only_files_with_the_name_of_the_plugin() {
+    let home = empty_folder("near-misses");
+    let plugins = home.join("wireshark/plugins");
+    let removed = ["4.0/epan/kraft.so".to_owned(), "two\nlines/epan/kraft.so".to_owned()];
+    let kept = [
+        "4.0/epan/kraft.so.0.5-backup".to_owned(),
+        "4.0/epan/kraft.source/notes".to_owned(),
+        "4.2/epan/kraft.so/notes".to_owned(),
+        // Read line by line, this path would name the home folder.
+        format!("4.4/epan/kraft.so\n{}\n/notes", home.display()),
+    ];
+    for name in removed.iter().chain(&kept) {
+        let file = plugins.join(name);
+        fs::create_dir_all(file.parent().expect("a file has a folder")).expect("a folder can be made");
+        fs::write(file, "").expect("a file can be written");
+    }
+    let stubs = format!(
+        "plugin_folder() {{ echo '{}'/\"$1\"/epan; }}; command_files() {{ :; }}",
+        plugins.display()
+    );
+
+    let run = in_script("install.sh", &format!("{stubs}; remove_programs"));
+
+    assert!(run.status.success(), "{run:?}");
+    assert_eq!(removed.map(|name| plugins.join(name).exists()), [false; 2]);
+    assert_eq!(kept.map(|name| plugins.join(name).exists()), [true; 4]);
+}
+
+#[test]
+fn a_profile_that_is_a_link_is_neither_replaced_nor_removed() {
+    let folder = empty_folder("linked-profile");
+    let (link, disk) = (folder.join("KRaft"), folder.join("disk"));
+    symlink(&disk, &link).expect("a link can be made");
+    let stubs = format!("profile_folders() {{ echo '{}'; }}", link.display());
+
+    let run = in_script("install.sh", &format!("put_profile '{}'", link.display()));
+    assert!(run.status.success() && link.is_symlink(), "{run:?}");
+
+    let run = in_script(
+        "install.sh",
+        &format!("{stubs}; put_profile '{}'; remove_profiles", disk.display()),
+    );
+    assert!(run.status.success() && link.join("preferences").exists(), "{run:?}");
+}
+
+#[test]
+fn an_untested_wireshark_is_named_even_if_the_build_fails() {
+    let stubs = "find_obstacle() { obstacle=; }; missing_of() { :; }; headers_version() { :; }";
+    let failing_build = "run_cargo() { [[ $* == *--no-default-features* ]] || die no; }";
+    for (version, is_named) in [("4.6.10", false), ("4.7.4", true), ("5.0.0", true)] {
+        let tshark = format!("tshark() {{ echo 'TShark (Wireshark) {version} (Git)'; }}");
+        let error = install_error(&format!("{DRY_RUN} {stubs}; {failing_build}; {tshark}; main"));
+
+        let line = format!("The plugin has not been tested with Wireshark {version}, only up to 4.6.\n\nerror: Only");
+        assert_eq!(error.contains(&line), is_named, "{error}");
+        assert_eq!(error.contains("not been tested"), is_named, "{error}");
+    }
+}
+
+#[test]
+fn the_headers_of_both_layouts_of_the_source_are_arranged_as_installed() {
+    let layouts = [
+        ("4.6.0", "cfile.h epan/plugin_if.h", "cfile.h epan/plugin_if.h"),
+        (
+            "5.0.0",
+            "epan/cfile.h ui/plugins/include/plugin_if.h",
+            "epan/cfile.h uiqt/plugin_if.h",
+        ),
+    ];
+    for (version, in_source, installed) in layouts {
+        let folder = empty_folder("header-layouts");
+        let commands = format!(
+            r#"cd '{folder}'
+            for file in {in_source} include/wireshark.h epan/packet.h wiretap/wtap.h wsutil/plugins.h ws_version.h.in; do
+                install -D /dev/null "wireshark-{version}/$file"
+            done
+            curl() {{ tar -c -f "$5" wireshark-{version}; }}
+            main headers {version}
+            cd headers/* && ls {installed} wireshark.h ws_version.h"#,
+            folder = folder.display()
+        );
+        let run = in_script("packaging/headers", &commands);
+        assert!(run.status.success(), "{run:?}");
+    }
 }
 
 #[test]

@@ -1,16 +1,34 @@
 /*
  * Finds the functions of plugin_if.h. From Wireshark 5.0 on, they are in a library that only the GUI loads, so tshark would
- * reject a plugin that imports them.
+ * reject a plugin that imports them. That header is then only installed with the GUI, so parts.h declares their types.
  */
 #include "parts.h"
 
+#if __has_include(<uiqt/plugin_if.h>)
+#include <uiqt/plugin_if.h>
+#elif __has_include(<epan/plugin_if.h>)
+#include <epan/plugin_if.h>
+#else
+#define FIND(function) find_symbol(#function)
+#endif
+
+#ifndef FIND
+/* The cast makes the compiler compare our declaration with that of the header. */
+#define FIND(function) (__typeof__(&function))find_symbol(#function)
+#endif
+
 #ifdef _WIN32
-/* On Windows, each import names its DLL, which is loaded along with the plugin. So a direct import works. */
-#define FIND(function) function
+#include <windows.h>
+
+static void *
+find_symbol(const char *name)
+{
+    HMODULE library = GetModuleHandleA(KRAFT_WIRESHARK > 406 ? "libuiqt_plugin.dll" : "libwireshark.dll");
+
+    return library ? (void *)GetProcAddress(library, name) : NULL;
+}
 #else
 #include <dlfcn.h>
-
-#define FIND(function) (__typeof__(&function))find_symbol(#function)
 
 static void *
 find_symbol(const char *name)
@@ -30,7 +48,6 @@ kraft_find_gui(void)
 {
     kraft_gui = (kraft_gui_functions){
         .get_capture_file = FIND(plugin_if_get_capture_file),
-        .get_ws_info = FIND(plugin_if_get_ws_info),
         .apply_filter = FIND(plugin_if_apply_filter),
         .goto_frame = FIND(plugin_if_goto_frame),
         .register_menu = FIND(ext_menubar_register_menu),

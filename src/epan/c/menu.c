@@ -12,19 +12,19 @@
 #define TITLE_PREFIX "Kafka KRaft "
 
 static void
-on_diagnosis(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U_)
+on_diagnosis(unsigned gui_type _U_, gpointer object _U_, gpointer data _U_)
 {
     kraft_open_window();
 }
 
 static void
-on_report_in_browser(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U_)
+on_report_in_browser(unsigned gui_type _U_, gpointer object _U_, gpointer data _U_)
 {
     kraft_open_report_in_browser();
 }
 
 static void
-on_statistics(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer argument)
+on_statistics(unsigned gui_type _U_, gpointer object _U_, gpointer argument)
 {
     if (process_stat_cmd_arg(argument))
         start_requested_stats();
@@ -34,7 +34,7 @@ on_statistics(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer argum
 void
 kraft_register_menu(const kraft_table *tables, guint32 count)
 {
-    ext_menu_t *menu, *parent;
+    kraft_menu *menu, *parent;
 
     if (!kraft_gui.register_menu)
         return;
@@ -50,7 +50,7 @@ kraft_register_menu(const kraft_table *tables, guint32 count)
 
         if (!submenu)
             parent = menu;
-        else if (strcmp(submenu, parent->label) != 0)
+        else if (i == 0 || g_strcmp0(submenu, tables[i - 1].submenu) != 0)
             parent = kraft_gui.add_submenu(menu, submenu);
         kraft_gui.add_entry(parent, label, title, on_statistics, (gpointer)tables[i].argument);
     }

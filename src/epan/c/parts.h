@@ -9,17 +9,17 @@
 
 #if KRAFT_WIRESHARK == 402
 /*
- * Wireshark 4.2 installs dfilter.h without dfilter-loc.h, which that includes (Debian bug 1068410). plugin_if.h leads to
+ * Wireshark 4.2 installs dfilter.h without dfilter-loc.h, which that includes (Debian bug 1068410). cfile.h leads to
  * it, but needs only one of its types.
  */
 #define DFILTER_H
 typedef struct epan_dfilter dfilter_t;
 #endif
 
-#if KRAFT_WIRESHARK > 406
-#include <uiqt/plugin_if.h>
+#if __has_include(<epan/cfile.h>)
+#include <epan/cfile.h>
 #else
-#include <epan/plugin_if.h>
+#include <cfile.h> /* up to Wireshark 4.6 */
 #endif
 
 /*
@@ -66,18 +66,21 @@ typedef struct {
 extern int proto_kraft_gate;
 gboolean kraft_is_enabled(void);
 void kraft_listen(const char *tap, void *data, tap_reset_cb on_reset, tap_packet_cb on_packet, tap_draw_cb on_draw);
+int kraft_register_gate(const char *name, const char *short_name, const char *filter, int parent);
 dissector_handle_t kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix);
 
 /* gui.c: the functions of the GUI. In other programs, they may all be NULL. */
+typedef struct _ext_menubar_t kraft_menu;
+typedef void (*kraft_menu_action)(unsigned gui_type, void *object, void *data);
+
 typedef struct {
-    __typeof__(plugin_if_get_capture_file) *get_capture_file;
-    __typeof__(plugin_if_get_ws_info) *get_ws_info;
-    __typeof__(plugin_if_apply_filter) *apply_filter;
-    __typeof__(plugin_if_goto_frame) *goto_frame;
-    __typeof__(ext_menubar_register_menu) *register_menu;
-    __typeof__(ext_menubar_add_submenu) *add_submenu;
-    __typeof__(ext_menubar_add_entry) *add_entry;
-    __typeof__(ext_menubar_add_separator) *add_separator;
+    void *(*get_capture_file)(void *(*extract)(capture_file *file, void *data), void *data);
+    void (*apply_filter)(const char *filter, kraft_bool force);
+    void (*goto_frame)(guint32 frame);
+    kraft_menu *(*register_menu)(int protocol, const char *label, kraft_bool is_plugin);
+    kraft_menu *(*add_submenu)(kraft_menu *parent, const char *label);
+    void (*add_entry)(kraft_menu *parent, const char *label, const char *tooltip, kraft_menu_action action, void *data);
+    void (*add_separator)(kraft_menu *parent);
 } kraft_gui_functions;
 
 extern kraft_gui_functions kraft_gui;

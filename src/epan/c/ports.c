@@ -531,7 +531,7 @@ claim_broker_port(void)
 {
     const char *name = "KRaft instead of Kafka";
     int tcp = proto_get_id_by_filter_name("tcp");
-    int gate = proto_register_protocol_in_name_only(name, name, "kraft.gate.kafka", tcp, FT_PROTOCOL);
+    int gate = kraft_register_gate(name, name, "kraft.gate.kafka", tcp);
 
     kafka_handle = find_dissector_add_dependency("kafka", proto_kraft);
     dissector_add_uint("tcp.port", BROKER_PORT, create_dissector_handle(dissect_broker_port, gate));

@@ -24,6 +24,16 @@ kraft_is_tshark(void)
 }
 
 /*
+ * Registers the pseudo-protocol of a gate, which is enabled along with `parent`. It must add no layer to a frame, or
+ * callers.c would take it for a foreign protocol. After Wireshark 4.6, only the type FT_BYTES ensures that.
+ */
+int
+kraft_register_gate(const char *name, const char *short_name, const char *filter, int parent)
+{
+    return proto_register_protocol_in_name_only(name, short_name, filter, parent, FT_BYTES);
+}
+
+/*
  * Creates a gate as a part of its owner's protocol. It needs a unique name, because Decode As reports duplicates. The
  * handle needs a name, too: TCP exports the PDUs of a conversation under the name of its dissector.
  */
@@ -34,8 +44,7 @@ kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix
     char *name = g_strdup_printf("%s%s", dissector_handle_get_protocol_short_name(owner), suffix);
     char *filter = g_strdup_printf("kraft.gate.%s", proto_get_protocol_filter_name(protocol));
 
-    return register_dissector(filter, gate,
-        proto_register_protocol_in_name_only(name, name, filter, protocol, FT_PROTOCOL));
+    return register_dissector(filter, gate, kraft_register_gate(name, name, filter, protocol));
 }
 
 /* Adds a listener without a filter to a tap. `data` identifies it, and any of the functions may be NULL. */

@@ -9,8 +9,7 @@ kraft_register_protocol(void)
     proto_kraft = proto_register_protocol("Apache Kafka (KRaft)", "KRaft", "kraft");
     kraft_register_items();
     kraft_rethrow();
-    proto_kraft_gate = proto_register_protocol_in_name_only("KRaft, by content", "KRaft by content",
-        "kraft.by_content", proto_kraft, FT_PROTOCOL);
+    proto_kraft_gate = kraft_register_gate("KRaft, by content", "KRaft by content", "kraft.by_content", proto_kraft);
     kraft_register_topics();
     kraft_register_preferences();
     kraft_register_statistics_tap();

@@ -592,7 +592,7 @@ kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const
     }
     dissect_segment(joined, pinfo, tree, &of_joined);
     if (pinfo->desegment_len > 0)
-        pinfo->desegment_offset = MAX(pinfo->desegment_offset - fragment_length, 0);
+        pinfo->desegment_offset = MAX((int)pinfo->desegment_offset - fragment_length, 0);
     return tvb_captured_length(tvb);
 }
 

@@ -124,7 +124,6 @@ kraft_register_tls(void)
     records_handle = kraft_create_gate(dissect_records, tls_handle, ", seen by KRaft");
     /* It is a part of TCP's protocol, so that the owner of a port gets its segments if KRaft or TLS is disabled. */
     gate_handle = create_dissector_handle(dissect_port,
-        proto_register_protocol_in_name_only(name, name, "kraft.gate.tls_port", proto_get_id_by_filter_name("tcp"),
-        FT_PROTOCOL));
+        kraft_register_gate(name, name, "kraft.gate.tls_port", proto_get_id_by_filter_name("tcp")));
     port_owners = g_hash_table_new(g_direct_hash, g_direct_equal);
 }

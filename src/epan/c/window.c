@@ -48,14 +48,13 @@ static gboolean has_capture;
 static char *
 coverage_line(void)
 {
-    ws_info_t *file = NULL;
+    const capture_file *file = kraft_gui_file();
 
-    kraft_gui.get_ws_info(&file);
-    if (!file || !file->ws_info_supported)
+    if (!file)
         return NULL;
-    if (window.reported_frame < file->cf_count && file->cf_state != FILE_READ_IN_PROGRESS)
-        return g_strdup_printf("ONLY FRAMES 1 TO %u OF %u WERE READ.", window.reported_frame, file->cf_count);
-    if (file->cf_state != FILE_READ_DONE)
+    if (window.reported_frame < file->count && file->state != FILE_READ_IN_PROGRESS)
+        return g_strdup_printf("ONLY FRAMES 1 TO %u OF %u WERE READ.", window.reported_frame, file->count);
+    if (file->state != FILE_READ_DONE)
         return g_strdup_printf("So far, up to frame %u. New problems appear by themselves; Refresh updates the rest.",
             window.reported_frame);
     return NULL;
