@@ -67,6 +67,19 @@ fn four_times_the_traffic_takes_at_most_four_times_the_instructions() {
     }
 }
 
+/// In this capture, a client fails to look up more than a thousand brokers. Those problems only exist in a judgment.
+#[test]
+#[ignore = "slow"]
+fn follow_stays_within_the_instruction_bound() {
+    let (instructions, output) = instructions_of("--follow", include_bytes!("failed-lookups.pcap.gz"));
+    assert!(String::from_utf8_lossy(&output.stdout).contains("b0.a.b.c.d.e.f"));
+    let per_byte = instructions / SIZE as u64;
+    assert!(
+        per_byte <= MAX_INSTRUCTIONS_PER_BYTE,
+        "{per_byte} instructions per byte"
+    );
+}
+
 /// Compares the instructions for a capture with the bound. A capture that is smaller than [`SIZE`] has the same budget
 /// as one of that size.
 fn assert_within_instruction_bound(what: &str, capture: &[u8], max_per_byte: u64) {

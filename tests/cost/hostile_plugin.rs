@@ -4,7 +4,7 @@
 //! much memory, so the default sample includes it.
 
 use kraft_testing::corpus::sample;
-use kraft_testing::worst_cases::{ALL, FULL_LAST_FRAME, RECORDS, SIZE, TREES, TrafficWriter};
+use kraft_testing::worst_cases::{ALL, FULL_LAST_FRAME, LONG_TOPIC_NAME, RECORDS, SIZE, TREES, TrafficWriter};
 use serde_json::json;
 
 use crate::harness::instructions::{INSTRUCTION_COUNTER, instructions_in, require_instruction_counter};
@@ -71,6 +71,19 @@ fn no_hostile_records_exceed_the_memory_bound_under_a_filter_or_in_an_export() {
             );
         }
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_long_topic_name_is_not_copied_for_each_partition() {
+    let file = tshark().write("hostile-name.pcap", &TrafficWriter::capture(LONG_TOPIC_NAME.write));
+    let filter = "kraft.topic_partition matches \"^t{256}-[0-9]+$\"";
+    let arguments = ["-n", "-r", &file, "-Y", filter];
+    assert_eq!(tshark().run(&arguments).lines().count(), 1);
+
+    let baseline = baseline_memory(tshark(), &["-n", "-r", &file, "-c", "1"]);
+    let added = tshark().peak_memory(&arguments).saturating_sub(baseline);
+    assert!(added <= MAX_MEMORY, "{} MB", added >> 10);
 }
 
 /// The bound fails if the rows are drawn after each message of the last frame, instead of once after the frame.

@@ -330,7 +330,19 @@ pub const TREES: &[WorstCase] = &[
         let bombs = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(1 << 20)).repeat(400);
         traffic.repeat(|traffic, _| traffic.fetch("t", &bombs));
     }),
+    LONG_TOPIC_NAME,
 ];
+
+/// An OffsetFetch request, in which a partition has only 4 bytes. Each gets an item with the name of its topic.
+pub const LONG_TOPIC_NAME: WorstCase = worst_case("many partitions of a topic with a name of 32 kB", |traffic| {
+    let name = compact_string(&[b't'; 32_000]);
+    let partitions = distinct_elements(16_000, |index| index.to_vec());
+    traffic.request(
+        9,
+        6,
+        [&compact_string(b"g")[..], &[2], &name, &partitions, &[0, 0]].concat(),
+    );
+});
 
 /// The worst cases for those who read all records. No record is exported, because the consumer asks for later offsets.
 pub const RECORDS: &[WorstCase] = &[

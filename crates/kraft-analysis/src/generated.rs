@@ -13,7 +13,7 @@ use kraft_protocol::schema::{
     self, ErrorCodeSet, FilterId, FilterValue, MessageSpec, generated, header, values_outside_records,
 };
 use kraft_protocol::util::text::kafka_uuid;
-use kraft_protocol::util::{Direction, Name, NameKind, NameTable};
+use kraft_protocol::util::{Direction, Name, NameKind, NameTable, truncate_name};
 use kraft_state::facts::HIGH_WATERMARK;
 use kraft_state::pdu::{Dissection, Pdu};
 use kraft_state::{CopyStatus, Timing};
@@ -210,7 +210,8 @@ impl<'a> AnnotatedPdu<'a> {
                 .analysis
                 .read_topic_name(id, PartitionName::from_slice)
                 .unwrap_or_else(|| kafka_uuid(id).as_bytes().into()),
-            None => topic.payload().into(),
+            // A name may have 32 kB, and would be copied for each partition. Kafka allows 249 bytes.
+            None => truncate_name(topic.payload()).into(),
         };
         name.push(b'-');
         name.extend_from_slice(itoa::Buffer::new().format(index).as_bytes());

@@ -344,6 +344,11 @@ impl<'a> JudgedCapture<'a> {
         judged
     }
 
+    /// The number of episodes or of problems, whichever is higher. An episode may have many problems, or none.
+    pub fn size(&self) -> usize {
+        self.engine.episode_count().max(self.problems.len())
+    }
+
     /// Judges all episodes with the key of `episode`. Returns `None` if they were normal steps.
     fn judge(&self, episode: &Episode) -> Option<Judgment> {
         let open = self.engine.open.get(episode.component, &episode.failure);

@@ -6,6 +6,7 @@ use foldhash::{HashMap, HashSet};
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{EntryGroup, EntryState, Incident, JudgedEpisode, Status, incidents};
 use kraft_protocol::util::FrameRef;
+use kraft_state::State;
 use kraft_state::thresholds::QUIET;
 
 use super::entry::{Entry, EntryBuilder};
@@ -46,9 +47,19 @@ pub struct ProblemTracker {
     last_frame: u32,
     /// The keys of the problems at that time.
     known: HashSet<u64>,
+    /// The size of the judgment at that time.
+    judgment_size: usize,
 }
 
 impl ProblemTracker {
+    /// An estimate of the work in [`updates`](Self::updates), as a number of clients. A judgment adds what only the
+    /// end of a capture shows, so its size is taken from the previous one.
+    pub fn cost(&self, state: &State) -> u64 {
+        /// An episode is copied, sorted and put into words, which takes about 10 µs.
+        const EPISODE_WEIGHT: usize = 100;
+        (state.population() + state.connections.len() + self.judgment_size * EPISODE_WEIGHT) as u64
+    }
+
     /// The incidents that have closed since the last call, and then those that have opened.
     pub fn updates(&mut self, analysis: &Analysis) -> Vec<ProblemUpdate> {
         let state = analysis.state();
@@ -71,6 +82,7 @@ impl ProblemTracker {
         let mut updates = self.close(&incidents, &builder, now);
         updates.append(&mut opened);
         self.last_frame = now.frame;
+        self.judgment_size = judged.size();
         let failing = judged
             .problems
             .iter()

@@ -6,7 +6,7 @@ use kraft_protocol::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VA
 use kraft_protocol::decode::{JsonShape, schema_registry};
 use kraft_protocol::schema::{FilterId, FilterValue, generated};
 use kraft_protocol::summary::records::{as_printable_text, printable_prefix};
-use kraft_protocol::util::text;
+use kraft_protocol::util::{text, truncate_name};
 
 use super::painter::{Painter, TreeLevel};
 use crate::epan::proto_tree::{Item, Packet, Subdissector};
@@ -174,7 +174,7 @@ impl Painter<'_> {
         let topic = level.topic?;
         match topic.uuid() {
             Some(id) => self.pdu.read_name(FilterValue::Uuid(id), read),
-            None => topic.text().map(read),
+            None => topic.text().map(truncate_name).map(read),
         }
     }
 }
