@@ -77,6 +77,47 @@ fn a_subject_of_the_checks_uses_only_the_rules_of_another() {
     assert!(shared_rules > 5, "only {shared_rules} imports were found");
 }
 
+/// Somebody who changes recognition, framing or matching must not have to know the facts of the diagnosis.
+#[test]
+fn the_dissector_uses_no_state_of_the_diagnosis() {
+    const DISSECTOR: [&str; 4] = [
+        "kraft-state/src/pdu/conversation.rs",
+        "kraft-analysis/src/classify.rs",
+        "kraft-analysis/src/read.rs",
+        "kraft-analysis/src/snapshot.rs",
+    ];
+    const OWN_PARTS: [&str; 7] = [
+        "names",
+        "now",
+        "capture",
+        "connections",
+        "connection",
+        "connection_mut",
+        "add_connection",
+    ];
+    /// The offsets that are shown with produced records, the servers that are known to speak Kafka, and lost segments.
+    const EXCEPTIONS: [&str; 3] = ["partitions.appends", "is_known_server", "record_gap"];
+
+    for file in DISSECTOR {
+        let code: String = code_of(&in_repository("crates").join(file))
+            .split_whitespace()
+            .collect();
+        let uses: Vec<&str> = code.split("state.").skip(1).collect();
+        assert!(!uses.is_empty(), "{file} no longer uses the state");
+        assert!(!code.contains("engine"), "{file} uses the engine");
+        for rest in uses {
+            let is_named = |part: &&str| {
+                let after = rest.strip_prefix(part);
+                after.is_some_and(|after| !after.starts_with(|c: char| c.is_alphanumeric() || c == '_'))
+            };
+            assert!(
+                OWN_PARTS.iter().chain(&EXCEPTIONS).any(is_named),
+                "{file} uses state.{rest:.40}"
+            );
+        }
+    }
+}
+
 /// For each file in the `src` of a crate, the other files that it imports.
 fn imports_between_files(src: &Path) -> BTreeMap<PathBuf, BTreeSet<PathBuf>> {
     // A folder's `mod.rs` lists its files, and they use its types.
@@ -107,13 +148,17 @@ fn module_of(file: &Path) -> ModulePath {
     parts.filter(|part| part != "mod").collect()
 }
 
+/// The text of a file without its comments and tests.
+fn code_of(file: &Path) -> String {
+    let text = without_tests(file);
+    text.lines()
+        .filter(|line| !line.trim_start().starts_with("//"))
+        .collect()
+}
+
 /// The paths that a file names with `crate::` or `super::`, outside of comments and tests.
 fn imported_paths(file: &Path) -> Vec<ModulePath> {
-    let text = without_tests(file);
-    let code: String = text
-        .lines()
-        .filter(|line| !line.trim_start().starts_with("//"))
-        .collect();
+    let code = code_of(file);
     let mut parent = module_of(file);
     parent.pop();
 

@@ -50,7 +50,7 @@ use kraft_protocol::bytes::Tape;
 use kraft_protocol::schema::messages::METADATA_REQUEST;
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, PduRef, TextSink, Timestamp};
 use kraft_protocol::views::View;
-use kraft_state::pdu::identify;
+use kraft_state::pdu::{identify, record_hosts};
 use kraft_state::{Occurrences, State, may_be_sought_name};
 
 use self::tcp::CurrentSegment;
@@ -133,7 +133,8 @@ impl Analysis {
         tape.begin_message(pdu.captured.len());
         let (mut dissection, new_pdu) = identify(pdu, pass, &mut self.state);
         read::decode_pdu(&mut dissection, pdu, pass, &mut self.state, tape);
-        if pass == Pass::First {
+        if let Some(new_pdu) = &new_pdu {
+            record_hosts(pdu, new_pdu, &mut self.state);
             self.update_cluster(&dissection, pdu, tape);
         }
         dissection.set_name_origin(pdu.connection, &self.state);
@@ -252,18 +253,6 @@ impl Analysis {
     /// Judges the episodes as if the capture ended now.
     pub fn judge(&self) -> JudgedCapture<'_> {
         JudgedCapture::new(checks::at_end(&self.engine, &self.state), &self.state)
-    }
-
-    /// An estimate of the work in [`judge`](Analysis::judge): the number of things that it looks at.
-    pub fn judgment_cost(&self) -> u64 {
-        /// An episode is copied, sorted and put into words.
-        const EPISODE_WEIGHT: usize = 10;
-
-        let state = &self.state;
-        let partitions =
-            state.partitions.consumed.len() + state.partitions.produced.len() + state.groups.partition_count();
-        let parties = state.connections.len() + state.clients.all.len() + state.groups.all.len();
-        (partitions + parties + self.engine.episode_count() * EPISODE_WEIGHT) as u64
     }
 
     /// Writes the text of a finding.

@@ -45,9 +45,9 @@ pub(crate) fn chunk_beginning(
     tape: &mut Tape,
 ) -> ChunkStart {
     if let (Pass::First, Some(id)) = (pass, id) {
-        state.cluster.snapshots.add_chunk(id, chunk);
+        state.capture.snapshots.add_chunk(id, chunk);
     }
-    match state.cluster.snapshots.chunk_start(id, chunk.position) {
+    match state.capture.snapshots.chunk_start(id, chunk.position) {
         ChunkBeginning::Batch => ChunkStart::Batch,
         ChunkBeginning::BatchEnd(batch_start) => {
             // Join the two parts of the batch in a buffer of the tape.

@@ -4,25 +4,25 @@ use kraft_diagnosis::checks::protocol::{self, encoding, metadata, order, partiti
 use kraft_diagnosis::checks::{BatchChecker, CheckedPdu};
 use kraft_diagnosis::{Engine, Finding, PeerReaction};
 use kraft_net::PduKind;
-use kraft_protocol::bytes::{Fault, StructView};
+use kraft_protocol::bytes::StructView;
 use kraft_protocol::decode::records::{BatchOrigin, RecordSample};
 use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
 use kraft_protocol::util::Direction;
 use kraft_protocol::views::Body;
 use kraft_state::facts::PartitionEntry;
 use kraft_state::pdu::{DecodedPdu, first_fatal_fault};
-use kraft_state::{LastViolation, PendingRequest, RequestedPartitions, State};
+use kraft_state::{PendingRequest, RequestedPartitions, State};
 
 /// Checks everything but the batches. For a request, fills in what the check of its response needs.
 pub(crate) fn check(decoded: &DecodedPdu, pending: &mut PendingRequest, state: &mut State, engine: &mut Engine) {
     if decoded.dissection.kind == PduKind::Stray {
         return check_stray_bytes(decoded, state, engine);
     }
-    track_framing(decoded, pending, state);
+    decoded.record_framing(pending, state);
     if !engine.depth.checks_messages() {
         return;
     }
-    if decoded.dissection.is_malformed && !may_blame_sender(decoded, pending, state) {
+    if decoded.dissection.is_malformed && !decoded.record_malformed(pending, state) {
         return;
     }
 
@@ -40,11 +40,10 @@ pub(crate) fn check(decoded: &DecodedPdu, pending: &mut PendingRequest, state: &
         return;
     }
     pending.is_invalid = is_invalid;
-    pending.violation = Some(protocol::report(violation, &checked, decoded.pdu_ref(), engine));
+    let reported = protocol::report(violation, &checked, decoded.pdu_ref(), engine);
+    pending.violation = Some(reported);
     if reaction == Some(PeerReaction::Disconnects) {
-        let connection = state.connection_mut(decoded.pdu.connection);
-        connection.validation.fatal_violation = pending.violation;
-        connection.validation.last_violation = Some(LastViolation::Reported(decoded.dissection.direction));
+        decoded.record_fatal_violation(reported, state);
     }
 }
 
@@ -57,53 +56,7 @@ fn check_stray_bytes(decoded: &DecodedPdu, state: &mut State, engine: &mut Engin
         None
     };
     let reported = violation.map(|violation| protocol::report(violation, &checked, decoded.pdu_ref(), engine));
-
-    let connection = state.connection_mut(decoded.pdu.connection);
-    connection.transport.gaps.count_hole();
-    if reported.is_some() {
-        connection.validation.fatal_violation = reported;
-        connection.validation.last_violation = Some(LastViolation::Reported(decoded.dissection.direction));
-    }
-}
-
-/// Records whether the connection is still read correctly, and whether it has recovered from a violation.
-fn track_framing(decoded: &DecodedPdu, pending: &mut PendingRequest, state: &mut State) {
-    let connection = state.connection_mut(decoded.pdu.connection);
-    pending.holes = connection.transport.gaps.holes;
-    if let (Some(exchange), false) = (&decoded.new_pdu.exchange, decoded.dissection.is_malformed) {
-        connection.validation.last_violation = None;
-        connection.validation.fatal_violation = None;
-        if exchange.fact.is_complete && pending.is_complete {
-            connection.transport.gaps.holes_at_last_exchange = Some(exchange.fact.holes);
-        }
-        if exchange.fact.is_unlisted {
-            let server = connection.endpoints[decoded.pdu.sender as usize];
-            state.endpoints.servers.all.entry(server).accepts_unlisted = true;
-        }
-    }
-}
-
-/// Whether a malformed message is to be reported now. If not, records why.
-fn may_blame_sender(decoded: &DecodedPdu, pending: &mut PendingRequest, state: &mut State) -> bool {
-    let connection = state.connection_mut(decoded.pdu.connection);
-    // After a wrong size prefix, the next message is read from the wrong place.
-    if connection.validation.last_violation.is_some() && decoded.new_pdu.exchange.is_none() {
-        return false;
-    }
-    // If nothing on the connection has looked like Kafka, the client may speak another protocol.
-    let is_kafka = connection.client.is_some() || connection.usage.first_request_at.is_some();
-    if !connection.transport.gaps.is_in_step() {
-        pending.is_doubtful = true;
-        return false;
-    }
-    if let Some(Fault::FrameLength { size }) = first_fatal_fault(decoded.tape).map(|first| first.fault) {
-        if is_kafka {
-            connection.validation.last_violation =
-                Some(LastViolation::ImplausibleSize(decoded.dissection.direction, size));
-        }
-        return false;
-    }
-    is_kafka
+    decoded.record_stray_bytes(reported, state);
 }
 
 fn check_request(decoded: &DecodedPdu, request: &CheckedPdu, pending: &mut PendingRequest) -> Option<Finding> {
@@ -181,7 +134,7 @@ pub(crate) fn check_batches(
     if message == PRODUCE_RESPONSE.id {
         // The next batches may have the mistake that the error is about.
         if decoded.partitions.iter().any(PartitionEntry::has_error) {
-            state.connection_mut(decoded.pdu.connection).validation.sample = RecordSample::FIRST_BATCHES;
+            decoded.record_sample(RecordSample::FIRST_BATCHES, state);
         }
         return false;
     }
@@ -208,14 +161,10 @@ pub(crate) fn check_batches(
             None => {}
         }
         if verdict.is_dropped_silently {
-            state.connection_mut(decoded.pdu.connection).validation.fatal_violation = pending.violation;
-            state
-                .capture
-                .pdus
-                .add_dropped_partition(decoded.new_pdu.id, partition.view.range().at);
+            decoded.record_dropped_batch(partition, pending, state);
         }
     }
-    state.connection_mut(decoded.pdu.connection).validation.sample = sample;
+    decoded.record_sample(sample, state);
     checker.has_skipped_records()
 }
 

@@ -85,7 +85,7 @@ impl State {
         self.latency.timings = Timings::default();
         self.timeline.changes.evict_pdus();
         self.connections.echoes.clear_responses();
-        self.cluster.snapshots.forget_responses();
+        self.capture.snapshots.forget_responses();
     }
 }
 

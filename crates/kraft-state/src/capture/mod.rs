@@ -5,7 +5,7 @@ pub(crate) mod coverage;
 pub(crate) mod gaps;
 
 use kraft_net::ports::Ports;
-use kraft_net::{CaptureClock, PduIndex, SnapLength};
+use kraft_net::{CaptureClock, PduIndex, SnapLength, SnapshotReassembler};
 use kraft_protocol::util::{TimeDelta, Timestamp};
 
 use crate::State;
@@ -27,6 +27,8 @@ pub struct CaptureState {
     pub snap: SnapLength,
     /// The index of all PDUs.
     pub pdus: PduIndex,
+    /// The metadata snapshots that are being fetched.
+    pub snapshots: SnapshotReassembler,
 }
 
 impl State {

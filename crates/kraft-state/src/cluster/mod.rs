@@ -17,7 +17,6 @@ pub(crate) mod update_broker;
 pub(crate) mod update_log;
 pub(crate) mod update_quorum;
 
-use kraft_net::SnapshotReassembler;
 use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
 use smallvec::SmallVec;
 
@@ -61,8 +60,6 @@ pub struct ClusterState {
     pub(crate) activities: Activities,
     /// The addresses that brokers have registered.
     pub(crate) listeners: Listeners,
-    /// The metadata snapshots that are being fetched.
-    pub snapshots: SnapshotReassembler,
     /// The brokers and their processes.
     pub brokers: Brokers,
     /// The nodes that fetch the metadata log. The value is `None` once a node is known to be a broker or a controller.

@@ -88,9 +88,18 @@ fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
     }
 
     state.capture.pdus.record(pdu.frame, header, None);
-    if let Some(api) = header.api {
-        record_hosts(pdu, api, state);
-        on_request_header(pdu, api, state.connection_mut(pdu.connection));
+    let mut new_pdu = NewPdu {
+        id,
+        correlation_id: header.correlation_id,
+        exchange: None,
+        is_first_request: false,
+        begins_work: false,
+    };
+    if let Some(api @ (key, _)) = header.api {
+        let connection = state.connection_mut(pdu.connection);
+        new_pdu.is_first_request = connection.usage.first_request_at.is_none();
+        new_pdu.begins_work = connection.usage.activity.is_none() && is_workload_api(key);
+        on_request_header(pdu, api, connection);
         record_client_id(pdu, id, api, state);
     } else if opens_with_kerberos(pdu, state.connection(pdu.connection)) {
         let connection = state.connection_mut(pdu.connection);
@@ -98,11 +107,7 @@ fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
         connection.session.sasl_tokens = true;
         connection.session.has_had_sasl_tokens = true;
     }
-    NewPdu {
-        id,
-        correlation_id: header.correlation_id,
-        exchange: None,
-    }
+    new_pdu
 }
 
 /// Records a response and matches it with its request.
@@ -128,22 +133,9 @@ fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) 
         id,
         correlation_id: header.correlation_id,
         exchange,
+        is_first_request: false,
+        begins_work: false,
     }
-}
-
-/// At the first request on a connection, and at its first workload request: marks the two hosts as related, and records
-/// that they exchange requests or have finished bootstrapping.
-fn record_hosts(pdu: &Pdu, (key, _): (i16, i16), state: &mut State) {
-    let connection = state.connection(pdu.connection);
-    let begins_work = connection.usage.activity.is_none() && is_workload_api(key);
-    if connection.usage.first_request_at.is_some() && !begins_work {
-        return;
-    }
-    let ends = connection.endpoints;
-    state.relate_hosts(ends);
-    let facts = state.host_facts_mut(ends[0].host);
-    facts.has_requests = true;
-    facts.has_bootstrapped |= begins_work;
 }
 
 /// Updates a connection from the API key and version of a request.
@@ -200,45 +192,6 @@ fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, connection:
     if tokens_may_follow && pdu.captured.get(RESPONSE_BODY_AT..RESPONSE_BODY_AT + 2) == Some(&[0, 0]) {
         connection.session.sasl_tokens = true;
         connection.session.has_had_sasl_tokens = true;
-    }
-}
-
-/// Updates the state of the client and the server from the header of a PDU that is not a copy of another PDU.
-pub(crate) fn count_header(dissection: &Dissection, id: PduId, pdu: &Pdu, state: &mut State) {
-    let Some(api) = dissection.api else { return };
-    match dissection.direction {
-        Direction::Request => count_request(pdu, state),
-        Direction::Response => count_response(pdu, id, api, state),
-    }
-}
-
-fn count_request(pdu: &Pdu, state: &mut State) {
-    state.capture.coverage.has_requests = true;
-    state.record_client_connection(pdu.connection, pdu.sender);
-}
-
-fn count_response(pdu: &Pdu, id: PduId, (key, _): (i16, i16), state: &mut State) {
-    let connection = state.connection(pdu.connection);
-    let server = connection.endpoints[pdu.sender as usize];
-    let is_plaintext = connection.is_plaintext();
-    let is_first_response = connection.usage.first_matched_response == Some(id);
-    if connection.usage.first_regular_response == Some(id) {
-        let client = connection.client_key(pdu.sender.other(), id);
-        if connection.is_broker_response(key) {
-            state.endpoints.servers.all.entry(server).is_broker = true;
-        }
-        if let Some(client) = state.clients.all.get_mut(&client) {
-            client.is_served = true;
-        }
-    }
-    if is_first_response {
-        state.record_first_response(server, is_plaintext);
-        if state.connection(pdu.connection).transport.has_proxy_header {
-            state.endpoints.servers.all.entry(server).accepts_proxy_header = true;
-        }
-    }
-    if schema::CONTROLLER_APIS.contains(&key) {
-        state.record_controller_response(server, pdu.frame.time);
     }
 }
 

@@ -5,7 +5,7 @@ use kraft_protocol::schema;
 use kraft_protocol::schema::messages::{PRODUCE_REQUEST, PRODUCE_RESPONSE};
 use kraft_protocol::util::{PduRef, TimeDelta};
 
-use super::conversation::count_header;
+use super::parties::count_header;
 use super::settle::settle_copy;
 use super::{DecodedPdu, MessageBody, copies};
 use crate::connection::update_role::{self, RoleEvidence};

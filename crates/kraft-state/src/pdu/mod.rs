@@ -6,11 +6,14 @@ mod exchange;
 mod idle;
 mod message;
 mod offsets;
+mod parties;
 mod settle;
+mod validation;
 
 pub use conversation::{identify, is_expected_response};
 pub use copies::classify_client_hello;
 pub use message::affects_other_messages;
+pub use parties::record_hosts;
 
 use kraft_net::{Exchange, PduKind, Side};
 use kraft_protocol::bytes::{Fault, FieldId, LocatedFault, StructView, Tape};
@@ -201,6 +204,10 @@ pub struct NewPdu {
     pub correlation_id: Option<i32>,
     /// For a response: the exchange that it completes, if its request was captured.
     pub exchange: Option<Exchange<PendingRequest>>,
+    /// Whether this is the first request on its connection.
+    is_first_request: bool,
+    /// Whether this is the first workload request on its connection.
+    begins_work: bool,
 }
 
 /// The body of a request or response that may be used as evidence.
