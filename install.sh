@@ -200,7 +200,7 @@ profile_folders() {
 is_profile_unchanged() (
     shopt -s dotglob
     for file in "$1"/*; do
-        [[ $file != */recent ]] || continue
+        [[ $file != */recent || -d $file ]] || continue
         ours=$PROFILE/${file##*/}
         [[ -f $ours && $(<"$file") == "$(<"$ours")" ]] || return
     done
