@@ -42,7 +42,15 @@ fn main() {
         }
     }
     seed_avro(fuzz_dir);
+    seed_protobuf(fuzz_dir);
     seed_tls(fuzz_dir);
+}
+
+/// Writes inputs for the target `protobuf`: the values in the recording.
+fn seed_protobuf(fuzz_dir: &Path) {
+    for (number, value) in fuzz::protobuf::recorded_values().iter().enumerate() {
+        write(fuzz_dir, "protobuf", "recorded", number, value);
+    }
 }
 
 /// Writes inputs for the target `tls`: each connection without damage, for both the export and the report.

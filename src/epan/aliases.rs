@@ -174,9 +174,8 @@ unsafe impl Sync for Alias {}
 
 // They are first used in a dissection, when all fields are registered.
 static GUESSED: LazyLock<Vec<Alias>> = LazyLock::new(|| {
-    let names = generated::ALIASES.iter();
-    names
-        .filter_map(|(alias, original)| look_up(alias.name(), Some(*original), &[]))
+    generated::aliases()
+        .filter_map(|(alias, original)| look_up(alias.name(), Some(original), &[]))
         .collect()
 });
 static BUILTIN: LazyLock<Vec<Alias>> = LazyLock::new(|| {

@@ -34,8 +34,6 @@ pub(super) struct TsharkOptions {
     pub(super) read_filter: String,
     /// The protocols after `-O`, `-j` and `-J`, whose details are printed.
     pub(super) detailed_protocols: Vec<String>,
-    /// Whether a display filter has a field with the name of a topic.
-    pub(super) filters_by_topic: bool,
     /// Whether the arguments are unknown.
     pub(super) are_unknown: bool,
     /// Whether `-2` is given, or the arguments are unknown.
@@ -81,7 +79,6 @@ impl TsharkOptions {
     }
 
     fn add_short_option(&mut self, letter: char, value: String) {
-        self.filters_by_topic |= matches!(letter, 'Y' | 'z') && has_topic_name(&value);
         match letter {
             'R' => self.read_filter = value,
             '2' => self.has_two_passes = true,
@@ -99,21 +96,6 @@ impl TsharkOptions {
             _ => self.may_read_everything |= !PLAIN_SHORT_OPTIONS.contains(letter),
         }
     }
-}
-
-/// Whether a filter has one of the fields that get the name of a topic id.
-fn has_topic_name(filter: &str) -> bool {
-    let mut words = filter.split(|c: char| !c.is_ascii_alphanumeric() && c != '.' && c != '_');
-    words.any(|word| {
-        [
-            "kraft.topic",
-            "kraft.topic.name",
-            "kraft.topic_name",
-            "kraft.topic_partition",
-            "kafka.topic_name",
-        ]
-        .contains(&word)
-    })
 }
 
 /// Whether an argument of `-z` starts one of the [`EXPORTS`].

@@ -7,22 +7,20 @@ use std::env;
 use std::ffi::{CStr, CString, c_char, c_int};
 use std::sync::{LazyLock, Once};
 
-use kraft_analysis::{AnalysisScope, Pdu, topic_ids};
+use kraft_analysis::AnalysisScope;
 use kraft_diagnosis::AnalysisDepth;
 use kraft_protocol::schema::generated;
 use kraft_protocol::schema::generated::MARK_FIELDS;
-use kraft_report::describe_first_unnamed_topic;
-use kraft_report::not_read::describe_analysis_off;
 use kraft_state::Frontend;
 
 use super::command_line::TsharkOptions;
 use super::panics::catch_panic;
-use super::plugin::{Plugin, closed_sessions, with_plugin};
+use super::plugin::{closed_sessions, with_plugin};
 use super::registry::{HeaderField, registry};
 use super::sys;
 
 /// The options of this process; `None` unless it is tshark.
-static TSHARK: LazyLock<Option<TsharkOptions>> = LazyLock::new(|| {
+pub(super) static TSHARK: LazyLock<Option<TsharkOptions>> = LazyLock::new(|| {
     // SAFETY: the function only reads the name of the program.
     if unsafe { sys::kraft_is_tshark() } == 0 {
         return None;
@@ -97,21 +95,6 @@ pub(super) fn has_second_pass() -> bool {
         .is_some_and(|options| options.has_two_passes && !options.are_unknown)
 }
 
-/// Warns once if a single pass of tshark selects a topic by its name, and a PDU has a topic id without one.
-pub(super) fn warn_of_unnamed_topic(pdu: &Pdu, plugin: &Plugin) {
-    static WARNING: Once = Once::new();
-    let Some(options) = &*TSHARK else { return };
-    let selects_by_name = options.filters_by_topic || plugin.exports.selects_topic_by_name;
-    if !selects_by_name || options.has_two_passes || WARNING.is_completed() {
-        return;
-    }
-    let is_unnamed = |id: &[u8; 16]| plugin.analysis.read_topic_name(*id, |_| ()).is_none();
-    if let Some(id) = topic_ids(pdu, &plugin.tape).find(is_unnamed) {
-        let text = describe_first_unnamed_topic(id, pdu.frame.frame);
-        WARNING.call_once(|| warn(&format!("{text}. For a file, add -2.")));
-    }
-}
-
 /// Whether the result of a display filter may change when the marks appear.
 ///
 /// # Safety
@@ -125,36 +108,6 @@ unsafe extern "C" fn kraft_filter_reads_marks(filter: *const c_char) -> c_int {
         filter.contains("_ws.") || MARK_FIELDS.iter().any(|name| filter.contains(name))
     });
     reads_marks.unwrap_or(false).into()
-}
-
-/// Warns if tshark is asked for the marks in its first pass, in which they would silently match nothing.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_warn_of_early_marks() {
-    with_plugin(|plugin| {
-        let Some(options) = &*TSHARK else { return };
-        let is_used_early = |name: &&str| {
-            if options.has_two_passes {
-                options.read_filter.contains(name)
-            } else {
-                options.printed_fields.iter().any(|field| field == name) || is_referenced(name)
-            }
-        };
-        if let Some(name) = MARK_FIELDS.into_iter().find(is_used_early) {
-            // Without the analysis, a second pass would not help.
-            if !plugin.analysis.engine().depth.diagnoses() {
-                warn(&describe_analysis_off(&format!("{name} is empty")).to_string());
-                return;
-            }
-            let remedy = if options.has_two_passes {
-                "Use -Y instead of -R"
-            } else {
-                "Add the option -2"
-            };
-            warn(&format!(
-                "{name} is empty until the whole capture has been read. {remedy}."
-            ));
-        }
-    });
 }
 
 /// Warns once if tshark is asked for the details of the built-in dissector instead of those of this plugin.
@@ -172,10 +125,6 @@ extern "C" fn kraft_warn_of_builtin_details() {
             });
         }
     });
-}
-
-fn is_referenced(name: &str) -> bool {
-    HeaderField::by_name(name).is_some_and(HeaderField::is_referenced)
 }
 
 /// Marks the fields that tshark prints with `-e` as referenced, which it does itself from version 4.4 on. Returns

@@ -8,14 +8,14 @@ use kraft_analysis::{Analysis, AnalysisOptions, Pass};
 use kraft_net::Segment;
 use kraft_net::ports::Ports;
 use kraft_protocol::bytes::{DecodeStop, StopReason};
-use kraft_protocol::decode::avro::AvroDecoder;
+use kraft_protocol::decode::datum::DatumDecoder;
 use kraft_protocol::util::{Direction, PduId, TimeDelta, TopicList};
 use kraft_report::{EvidenceLog, Marks, Taps};
 use kraft_state::Reassembly;
 
 use super::convert::byte_slice;
-use super::demand::warn_of_unnamed_topic;
 use super::frames::{Fingerprints, FrameNumbers};
+use super::late_fields::warn_of_missing_fields;
 use super::panics::{catch_panic, panic_for_test};
 use super::plugin::{Plugin, with_plugin, without_running_queue};
 use super::proto_tree::{Packet, TextBuffer};
@@ -110,26 +110,26 @@ unsafe fn port_ranges(list: *const sys::range_t) -> Vec<RangeInclusive<u16>> {
         .collect()
 }
 
-/// Sets the folder with the Avro schemas of the open file. `folder` is null if there is none.
+/// Sets the folder with the schemas of the open file. `folder` is null if there is none.
 ///
 /// # Safety
 /// `folder` must be null or point to a NUL-terminated string.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn kraft_set_schema_folder(folder: *const c_char) {
     with_plugin(|plugin| {
-        plugin.paint.avro = None;
+        plugin.paint.decoder = None;
         if !folder.is_null() {
             // SAFETY: as the caller promises.
             let folder = unsafe { CStr::from_ptr(folder) }.to_string_lossy();
-            plugin.paint.avro = Some(AvroDecoder::new(Path::new(&*folder)));
+            plugin.paint.decoder = Some(DatumDecoder::new(Path::new(&*folder)));
         }
     });
 }
 
-/// Whether a filter, column or output option needs a field that results from decoding Avro.
+/// Whether a filter, column or output option needs a field that results from decoding Avro or Protobuf.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_is_avro_referenced() -> c_int {
-    let is_referenced = catch_panic(|| registry().is_some_and(|registry| registry.is_avro_referenced()));
+extern "C" fn kraft_is_datum_referenced() -> c_int {
+    let is_referenced = catch_panic(|| registry().is_some_and(|registry| registry.is_datum_referenced()));
     is_referenced.unwrap_or(false).into()
 }
 
@@ -328,7 +328,7 @@ unsafe fn decode(packet: &mut sys::kraft_pdu, plugin: &mut Plugin) {
     if plugin.dissection.is_none() {
         return;
     }
-    warn_of_unnamed_topic(&pdu, plugin);
+    warn_of_missing_fields(&pdu, packet.pass(), plugin);
 
     if let Some(DecodeStop {
         at,

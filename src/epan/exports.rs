@@ -49,6 +49,7 @@ impl Exports {
         schema_folder: Option<&Path>,
     ) -> Result<(), String> {
         let mut filter = RecordFilter {
+            groups: arguments.narrowing.groups,
             direction: arguments.direction,
             ..RecordFilter::default()
         };
@@ -178,7 +179,7 @@ pub(super) struct RecordPrinter {
 }
 
 impl RecordPrinter {
-    /// Starts an export of the records that pass `filter`, which decodes Avro if there is a folder with schemas.
+    /// Starts an export of the records that pass `filter`, which decodes Avro and Protobuf if there is a folder with schemas.
     fn new(filter: RecordFilter, schema_folder: Option<&Path>) -> RecordPrinter {
         RecordPrinter {
             export: RecordExport::new(filter, schema_folder),

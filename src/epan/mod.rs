@@ -39,6 +39,7 @@ mod dissect;
 mod exports;
 mod frames;
 mod grid;
+mod late_fields;
 mod object_list;
 mod objects;
 mod option_arguments;

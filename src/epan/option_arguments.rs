@@ -30,7 +30,7 @@ impl OptionArguments {
     pub(super) fn parse(text: &str, listener: u32) -> Result<OptionArguments, String> {
         let usage: &[&str] = match listener {
             sys::KRAFT_RECORDS => &["client=ID", "topic=NAME", "direction=produce|fetch"],
-            sys::KRAFT_MESSAGES => &["client=ID", "topic=NAME", "api=NAME"],
+            sys::KRAFT_MESSAGES => &["client=ID", "group=ID", "topic=NAME", "api=NAME"],
             sys::KRAFT_BASELINE => &["client=ID", "api-versions"],
             _ => &["client=ID", "group=ID", "topic=NAME", "mask", "verbose"],
         };

@@ -8,7 +8,7 @@ use kraft_analysis::{Analysis, Dissection, Pass, Pdu, Queue, QueuedInput, Queued
 use kraft_net::{Segment, Side, TcpHeader};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
-use kraft_protocol::decode::avro::AvroDecoder;
+use kraft_protocol::decode::datum::DatumDecoder;
 use kraft_protocol::util::{ConnectionId, FrameRef};
 use kraft_report::{EvidenceLog, Marks, TappedPdu, Taps};
 
@@ -69,7 +69,7 @@ pub(super) struct Plugin {
 #[derive(Default)]
 pub(super) struct PaintState {
     /// The decoder for the schema folder of the preference; `None` if that is not set.
-    pub(super) avro: Option<AvroDecoder>,
+    pub(super) decoder: Option<DatumDecoder>,
     /// The number of tree items that are reserved for JSON in the current frame.
     pub(super) json_items: u32,
     /// A buffer for texts, to avoid an allocation for each.

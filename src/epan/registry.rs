@@ -56,6 +56,8 @@ impl HeaderField {
         let kinds: &[sys::ftenum] = match value {
             FilterValue::Int(_) => &[FT_INT8, FT_INT16, FT_INT32, FT_INT64, FT_UINT16, FT_UINT32],
             FilterValue::Frame(_) => &[sys::FT_FRAMENUM],
+            FilterValue::Bool(_) => &[sys::FT_BOOLEAN],
+            FilterValue::Uuid(_) => &[sys::FT_GUID],
             FilterValue::Text(_) => &[sys::FT_STRING],
             FilterValue::Bytes(_) | FilterValue::Hidden => &[sys::FT_BYTES],
             _ => &[],
@@ -152,8 +154,8 @@ pub(crate) struct Registry {
     pub(super) experts: HashMap<&'static str, RegisteredExpert>,
     /// The rows of the first problems, and of the first warnings.
     pub(super) mark_rows: [Vec<ExpertRow>; 2],
-    /// The fields that result from decoding Avro, including its notes.
-    pub(super) avro_fields: Vec<HeaderField>,
+    /// The fields that result from decoding Avro or Protobuf, including their notes.
+    pub(super) datum_fields: Vec<HeaderField>,
 }
 
 impl Registry {
@@ -180,9 +182,9 @@ impl Registry {
         self.hf(filter).is_referenced()
     }
 
-    /// Whether a filter, column or output option needs a field that results from decoding Avro.
-    pub(crate) fn is_avro_referenced(&self) -> bool {
-        self.avro_fields.iter().any(|hf| hf.is_referenced())
+    /// Whether a filter, column or output option needs a field that results from decoding Avro or Protobuf.
+    pub(crate) fn is_datum_referenced(&self) -> bool {
+        self.datum_fields.iter().any(|hf| hf.is_referenced())
     }
 
     /// Whether a filter, column or output option needs this field, or a field that can occur inside it.

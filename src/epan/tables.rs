@@ -15,7 +15,7 @@ use std::sync::{Mutex, OnceLock};
 
 use kraft_analysis::Analysis;
 use kraft_protocol::bytes::Tape;
-use kraft_protocol::decode::avro::AvroDecoder;
+use kraft_protocol::decode::datum::DatumDecoder;
 use kraft_report::not_read::describe_analysis_off;
 use kraft_report::{
     EVENTS_TAP, HTML_TAP, JSON_TAP, NameMasker, REPORT_TAP, Report, Scope, Style, TableSection, Tap, TapId, submenu_of,
@@ -332,7 +332,7 @@ fn start_option(listener: u32, text: &str, plugin: &mut Plugin) -> Result<Range<
     }
 
     if listener >= sys::KRAFT_RECORDS {
-        let schema_folder = plugin.paint.avro.as_ref().map(AvroDecoder::folder);
+        let schema_folder = plugin.paint.decoder.as_ref().map(DatumDecoder::folder);
         plugin.exports.has_second_pass = demand::has_second_pass();
         plugin.exports.start(listener, arguments, schema_folder)?;
     } else if let Ok(mut requests) = REPORT_REQUESTS.lock() {

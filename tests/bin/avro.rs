@@ -14,7 +14,7 @@ fn kraftshark_records(options: &[&str]) -> Output {
     command.output().expect("kraftshark should start")
 }
 
-fn json_lines(text: &[u8]) -> Vec<Json> {
+pub(super) fn json_lines(text: &[u8]) -> Vec<Json> {
     let lines = serde_json::Deserializer::from_slice(text).into_iter();
     lines.map(|line| line.expect("each line is JSON")).collect()
 }
@@ -39,7 +39,11 @@ fn each_cause_of_undecoded_avro_is_reported_once() {
     let messages = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(3));
     assert_eq!(messages.matches("2 keys or values").count(), 3, "{messages}");
-    for cause in ["has no 999.avsc", "the bytes end too early", "bytes are left over"] {
+    for cause in [
+        "has neither 999.avsc nor 999.proto",
+        "the bytes end too early",
+        "bytes are left over",
+    ] {
         assert_eq!(messages.matches(cause).count(), 1, "{messages}");
     }
 }

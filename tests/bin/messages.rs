@@ -15,7 +15,7 @@ const SHOP: &str = "captures/records/shop.pcap";
 fn a_line_has_the_documented_keys() {
     let outcome = run_with_input(&["messages", "-"], &producers(&[("web", 29)]));
     assert_eq!((outcome.status, &*outcome.stderr), (0, ""));
-    expect_test::expect![[r#"{"frame":5,"time":"2023-11-14T22:13:20.005Z","source":"10.20.0.1:9092","destination":"10.20.0.10:40000","direction":"response","request_frame":4,"api":"Produce","api_key":0,"api_version":9,"client_id":"web","size":57,"header":{"correlation_id":0},"body":{"Responses":[{"Name":"orders","PartitionResponses":[{"Index":0,"ErrorCode":29,"BaseOffset":0,"LogAppendTimeMs":-1,"LogStartOffset":-1,"RecordErrors":[],"ErrorMessage":null}]}],"ThrottleTimeMs":0},"errors":["TOPIC_AUTHORIZATION_FAILED"],"faults":[]}"#]].assert_eq(outcome.stdout.lines().nth(1).expect("there is a response"));
+    expect_test::expect![[r#"{"frame":5,"time":"2023-11-14T22:13:20.005Z","source":"10.20.0.1:9092","destination":"10.20.0.10:40000","direction":"response","request_frame":4,"response_time":0.001,"api":"Produce","api_key":0,"api_version":9,"client_id":"web","size":57,"topics":["orders"],"info":"Produce v9 Response, TOPIC_AUTHORIZATION_FAILED (29), orders-0: client web is not authorized for WRITE on topic orders","header":{"correlation_id":0},"body":{"Responses":[{"Name":"orders","PartitionResponses":[{"Index":0,"ErrorCode":29,"BaseOffset":0,"LogAppendTimeMs":-1,"LogStartOffset":-1,"RecordErrors":[],"ErrorMessage":null}]}],"ThrottleTimeMs":0},"errors":["TOPIC_AUTHORIZATION_FAILED"],"faults":[]}"#]].assert_eq(outcome.stdout.lines().nth(1).expect("there is a response"));
 }
 
 #[test]

@@ -9,6 +9,7 @@ mod command;
 mod decode;
 mod extract;
 mod messages;
+mod protobuf;
 mod questions;
 mod records;
 mod scope;

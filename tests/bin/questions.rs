@@ -94,7 +94,7 @@ fn errors_name_the_topic_of_a_config_and_the_broker_that_forwards() {
     let capture = "captures/faults/clients-rejected-changes.pcap";
     expect![[r#"
         Errors
-        Client         Status     Error           Responses  Forwarded by  API                      Resource  Message                First    Last  Server
+        Client         Status     Error           Responses  Forwarded by  API                      Resource  Message                    First    Last  Server
         adminclient-5  Problem 2  INVALID_CONFIG          1  1             IncrementalAlterConfigs  orders    Invalid value plenty for configuration segment.bytes: Not a number of type INT  43.7 s  43.7 s  127.0.0.1:9093
         adminclient-5  Problem 2  INVALID_CONFIG          1  -             IncrementalAlterConfigs  orders    Invalid value plenty for configuration segment.bytes: Not a number of type INT  43.7 s  43.7 s  127.0.0.1:19092
     "#]]
@@ -110,6 +110,52 @@ fn counts_by_partition_say_that_other_brokers_may_have_more() {
     ])
     .stdout;
     assert_eq!(printed.matches("(A capture on one broker lacks").count(), 2);
+}
+
+#[test]
+fn each_response_has_its_time_and_its_topics_even_without_their_names() {
+    for (capture, topic) in [(LATE_NAME, "live"), (NO_NAME, "M3roiEhLSQC90c6lhtv0")] {
+        let lines = super::avro::json_lines(run(&["messages", "--api=Produce", capture]).stdout.as_bytes());
+        let reader = kraft::Reader::new().file(capture).allow_incomplete();
+        let messages = reader.messages().expect("a capture");
+        let messages = Vec::from_iter(messages.filter(|message| message.api() == Some("Produce")));
+        assert!(!lines.is_empty() && lines.len() == messages.len());
+        for (line, message) in lines.iter().zip(messages) {
+            let topics = line["topics"].as_array().expect("a list");
+            assert!(
+                topics.len() == 1 && topics[0].as_str().is_some_and(|name| name.starts_with(topic)),
+                "{line}"
+            );
+            assert!(line["info"].as_str().is_some_and(|info| info.contains(topic)), "{line}");
+            let request = message.is_response().then(|| message.request()).flatten();
+            let seconds = request.map(|request| (message.time() - request.time()).as_secs_f64());
+            assert_eq!(line["response_time"].as_f64(), seconds);
+        }
+    }
+}
+
+#[test]
+fn messages_are_selected_by_their_group_or_that_of_their_request() {
+    let capture = "captures/records/coordinators.pcap";
+    let messages = Vec::from_iter(kraft::messages(capture).expect("a capture"));
+    let heartbeat = messages.iter().find(|message| message.api() == Some("Heartbeat"));
+    let group = &heartbeat.expect("there is a classic group")["kraft.group_id"];
+    // The records of __consumer_offsets name groups, too.
+    let is_of_group = |message: &&kraft::Message| {
+        message.api() != Some("Fetch") && message.values("kraft.group").any(|id| id == group)
+    };
+    let expected = Vec::from_iter(
+        messages
+            .iter()
+            .filter(is_of_group)
+            .map(|message| message.frame().to_string()),
+    );
+
+    let group = group.as_str().expect("a group id is text");
+    let list = run(&["messages", "--list", "--group", group, capture]).stdout;
+    let frames = Vec::from_iter(list.lines().filter_map(|line| line.split_whitespace().next()));
+    assert_eq!(frames, expected);
+    assert!(run(&["messages", "--group=nobody", capture]).stderr.contains("nobody"));
 }
 
 #[test]

@@ -98,14 +98,15 @@ fn a_filter_finds_an_avro_field_by_path_and_value() {
 fn values_that_are_not_decoded_have_a_note_with_the_remedy() {
     let notes = on_recording(&["-q", "-z", "expert,note"]);
     let expected = [
-        "has no 999.avsc. If schema 999 is Avro, download it",
+        "has neither 999.avsc nor 999.proto. Download schema 999",
         "schema 3: the bytes end too early in the field payment. Check the producer's serializer",
         "schema 3: bytes are left over",
     ];
     for text in expected {
         assert!(notes.contains(text), "{text} is not in {notes}");
     }
-    assert_eq!(notes.matches("Avro").count(), expected.len(), "{notes}");
+    let counts = ["The schema folder", "Not valid Avro"].map(|start| notes.matches(start).count());
+    assert_eq!(counts, [1, 2], "{notes}");
 }
 
 #[test]

@@ -34,6 +34,7 @@ mod objects;
 mod odd_names;
 mod options;
 mod payloads;
+mod protobuf;
 mod protocol;
 mod record_offsets;
 mod records;

@@ -652,6 +652,59 @@ fn trees(file: &str, options: &[&str]) -> Vec<Tree> {
 }
 
 #[test]
+fn a_single_pass_warns_once_of_each_field_that_it_lacks() {
+    let output = |capture: &str, options: &[&str]| {
+        let file = tshark().readable_copy(Path::new(capture));
+        tshark().output(&[&["-r", &file, "-Tfields"], options].concat())
+    };
+    let shop = "captures/records/shop.pcap";
+    for (capture, options, warning) in [
+        (
+            shop,
+            ["-Ykraft.request and not kraft.response_in", "-eframe.number"],
+            "lack kraft.response_in",
+        ),
+        (shop, ["-Ykraft.request", "-ekraft.idle"], "lack kraft.idle"),
+        (shop, ["-ekraft.offset", "-ekraft.record.offset"], "lack kraft.offset"),
+        (
+            "captures/questions/late-name.pcap",
+            ["-Ykraft", "-ekraft.topic"],
+            "not known yet",
+        ),
+    ] {
+        let (in_one_pass, warnings) = output(capture, &options);
+        let (in_two, none) = output(capture, &[&["-2"], &options[..]].concat());
+        assert!(
+            warnings.contains(warning) && warnings.lines().count() == 1,
+            "{warnings}"
+        );
+        assert!(in_one_pass != in_two && none.is_empty(), "{options:?}: {none}");
+    }
+
+    // These answers are complete: the capture has no Produce request, and no topic id without a name.
+    let registration = "captures/healthy/v4-kafka-3.9.pcap";
+    assert_eq!(output(registration, &["-ekraft.offset", "-ekraft.api_key"]).1, "");
+    assert_eq!(
+        output("captures/versions/codecs-kafka-0.10.pcap", &["-ekraft.topic"]).1,
+        ""
+    );
+    assert!(
+        output(shop, &["-2R", "kraft.response_in", "-eframe.number"])
+            .1
+            .contains("Use -Y instead of -R")
+    );
+
+    let no_name = "captures/questions/live.pcap";
+    let (_, warnings) = output(no_name, &["-2", "-ekraft.topic"]);
+    assert_eq!(
+        warnings.matches("whose name is not in the capture").count(),
+        1,
+        "{warnings}"
+    );
+    assert_eq!(output(no_name, &["-2", "-ekraft.topic_id"]).1, "");
+}
+
+#[test]
 #[ignore = "slow"]
 fn only_a_single_pass_warns_of_a_topic_id_without_a_name() {
     let file = tshark().readable_copy(std::path::Path::new("captures/questions/late-name.pcap"));

@@ -33,6 +33,43 @@ fn a_short_name_has_the_values_of_its_long_name() {
 }
 
 #[test]
+fn the_fields_of_partitions_and_batches_need_no_prefix() {
+    for (short, long) in [
+        ("kraft.high_watermark", "kraft.partition.high_watermark"),
+        ("kraft.isr_nodes", "kraft.partition.isr_nodes"),
+        (
+            "kraft.is_transactional",
+            "kraft.record_batch.attributes.is_transactional",
+        ),
+        ("kraft.compression", "kraft.record_batch.attributes.compression"),
+        ("kraft.compression_type", "kraft.record_batch.attributes.compression"),
+    ] {
+        let values = |name| run(SHOP, &["-Y", name, "-Tfields", "-eframe.number", "-e", name]);
+        let of_short = values(short);
+        assert!(!of_short.is_empty() && of_short == values(long), "{short}");
+
+        let mut messages = kraft::messages(SHOP).expect("a capture");
+        assert!(
+            messages.all(|message| message.values(short).eq(message.values(long))),
+            "{short}"
+        );
+    }
+}
+
+#[test]
+fn a_short_name_of_a_uuid_is_not_taken_for_that_of_a_topic() {
+    let values = |name| {
+        run(
+            "captures/healthy/controllers-kafka-4.4.pcap",
+            &["-Y", name, "-Tfields", "-e", name],
+        )
+    };
+    let of_short = values("kraft.replica_directory_id");
+    let of_long = values("kraft.partition.replica_directory_id");
+    assert!(!of_long.is_empty() && of_short == of_long, "{of_short}");
+}
+
+#[test]
 fn short_names_also_find_the_records_of_the_metadata_log() {
     for (short, long) in SHORT_AND_LONG {
         let values = |name| run("captures/kafka/log-4.4.pcap", &["-Tfields", "-e", name]);

@@ -321,7 +321,7 @@ fn each_table_of_the_json_has_a_window_with_its_rows_and_its_verbose_columns() {
         replication: Follower, Furthest behind, Lag, Last fetch (s), Leader, Status
         servers: Address, Advertised by, Errors, Last response (s), Latency (ms), Max latency (ms), RTT (ms), Requests, Role, Status
         slowest_requests: API, Broker, Client, Frame, Latency (ms), Queue time (ms), Service time (ms)
-        topics: Bytes consumed, Bytes in, Cluster, Consumers, Errors, Leaders, Max produce to fetch (ms), Offline, Partitions, Produce to fetch (ms), Produced/s, Producers, Records consumed, Records produced, Replicas, Status, Topic
+        topics: Bytes consumed, Bytes in, Cluster, Consumers, Errors, Last metadata (s), Leaders, Max produce to fetch (ms), Offline, Partitions, Produce to fetch (ms), Produced/s, Producers, Records consumed, Records produced, Replicas, Status, Topic, Under-replicated
     "#]].assert_eq(&headings);
 }
 

@@ -128,6 +128,24 @@ fn the_timeline_keeps_a_rejection_but_not_its_reason() {
 }
 
 #[test]
+fn only_a_terminal_gets_the_long_names_of_kafka_streams_without_their_middle() {
+    let report = kraft::report("captures/healthy/healthy-streams-restore.pcap").expect("a capture");
+    let table = |style| {
+        let mut text = Vec::new();
+        report
+            .write_tables(&["producers"], style, &mut text)
+            .expect("memory can be written");
+        String::from_utf8(text).expect("the table is UTF-8")
+    };
+    let (on_screen, in_pipe) = (table(SCREEN), table(Style::PLAIN));
+    assert!(on_screen.lines().all(|line| line.chars().count() <= 80), "{on_screen}");
+    let shortened = on_screen.split_whitespace().find_map(|name| name.split_once("..."));
+    let (start, end) = shortened.expect("a name is shortened");
+    let is_whole = |name: &str| name.starts_with(start) && name.ends_with(end) && !name.contains("...");
+    assert!(in_pipe.split_whitespace().any(is_whole), "{in_pipe}");
+}
+
+#[test]
 fn the_text_fits_the_width_of_the_screen_and_the_verdict_stays_on_it() {
     in_parallel(&sample_if_quick(all_captures()), |capture| {
         let report = tshark_report(capture);

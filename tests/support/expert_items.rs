@@ -5,7 +5,7 @@ use std::fmt::{self, Display, Formatter};
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{Evidence, ExpertItem as LoggedItem, ExpertTarget, PduOrFrame, Rule};
 use kraft_protocol::bytes::{ByteRange, ExpertGroup, ExpertInfo, FAULT_EXPERT_INFOS, Severity};
-use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
+use kraft_protocol::decode::datum::DATUM_EXPERT_INFOS;
 use kraft_protocol::util::PduId;
 use kraft_report::MARK_EXPERT_INFOS;
 
@@ -124,7 +124,7 @@ pub fn other_expert_items() -> impl Iterator<Item = &'static ExpertInfo> {
     );
     FAULT_EXPERT_INFOS
         .iter()
-        .chain(&AVRO_EXPERT_INFOS)
+        .chain(&DATUM_EXPERT_INFOS)
         .chain(&MARK_EXPERT_INFOS)
         .chain([&INTERNAL_ERROR])
 }

@@ -93,7 +93,7 @@ fn write_message_info(dissection: &Dissection, pdu: &[u8], tape: &Tape, state: &
 
     let appends = request_appends(dissection, state);
     let context = SummaryContext {
-        names: &state.names,
+        names: state.topic_names(),
         sent: appends.as_ref().map(|appends| appends as &dyn SentRecords),
     };
     if let Some(body) = dissection.body {

@@ -77,7 +77,7 @@ impl<'a> RecordReader<'a> {
     }
 
     /// Takes all records whose outcome is known, writes them like [`Record::write_json`], and returns their number. This
-    /// needs far less memory for Avro.
+    /// needs far less memory for Avro and Protobuf.
     ///
     /// # Errors
     /// If `out` cannot be written.

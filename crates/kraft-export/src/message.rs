@@ -10,7 +10,7 @@ use kraft_analysis::{Analysis, AnnotatedPdu, Dissection, FieldSink, Pdu, Visibil
 use kraft_diagnosis::ExpertTarget;
 use kraft_diagnosis::checks::expert_rules;
 use kraft_protocol::bytes::{ExpertInfo, FAULT_EXPERT_INFOS, FoundValue, LocatedFault, Tape, TapeNode, TapeNodes};
-use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
+use kraft_protocol::decode::datum::DATUM_EXPERT_INFOS;
 use kraft_protocol::object_tree::{DecodedField, ObjectTreeBuilder, TREE_BUDGET, Value, spec_of};
 use kraft_protocol::schema::{self, APIS, FILTER_NAMES, FilterId, FilterValue, generated};
 use kraft_protocol::summary::generic::topic_inside;
@@ -47,8 +47,8 @@ use kraft_protocol::util::{Direction, FrameRef, Timestamp};
 /// - `kraft.offset` in a Produce request, because only the response has the offsets.
 /// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](kraft_report::Report)
 ///   has these, and what `kraft.problem`, `kraft.warning` and `kraft.diagnosis` show.
-/// - `kraft.avro`, `kraft.avro.field`, the notes about Avro, and the `.text` and `.schema_id` of keys and values. Records
-///   have the decoded keys and values.
+/// - `kraft.avro` and `kraft.protobuf` with their fields and notes, and the `.text` and `.schema_id` of keys and values.
+///   Records have the decoded keys and values.
 /// - `kraft` itself, `kraft.expert.internal_error`, and the names of other dissectors, such as `kafka.topic_name` and
 ///   `tcp.port`.
 ///
@@ -322,24 +322,21 @@ impl Message {
     /// All values with this filter name.
     #[track_caller]
     pub fn values(&self, name: &str) -> impl Iterator<Item = &Value> + use<'_> {
-        let alias = generated::ALIASES.iter().find(|(alias, _)| alias.name() == name);
-        let name = alias.map_or(name, |(_, original)| original.name());
         let content = match &self.counterpart {
             Counterpart::Found(response) if self.is_request() && name == generated::IDLE.name() => response,
             _ => &self.content,
         };
-        let fields = match content.fields.iter().position(|(field_name, _)| field_name == name) {
-            Some(first) => &content.fields[first..],
-            None => {
-                assert_is_filter_name(name);
-                &[]
-            }
-        };
-        // Comparing with the first match instead of `name` keeps the iterator from borrowing `name`.
-        fields
+        let of_alias = generated::aliases().filter(|(alias, _)| alias.name() == name);
+        let mut names = Vec::from_iter(of_alias.map(|(_, original)| Cow::from(original.name())));
+        names.push(name.to_owned().into());
+        if !content.fields.iter().any(|(field_name, _)| names.contains(field_name)) {
+            assert_is_filter_name(name);
+        }
+        let fields = content
+            .fields
             .iter()
-            .filter(move |(field_name, _)| *field_name == fields[0].0)
-            .map(|(_, value)| value)
+            .filter(move |(field_name, _)| names.contains(field_name));
+        fields.map(|(_, value)| value)
     }
 
     /// All fields with their filter names, in wire order. Generated fields about the whole message come last. As in
@@ -407,8 +404,8 @@ fn assert_is_filter_name(name: &str) {
         "No message has {name}, because it needs later frames"
     );
     assert!(
-        !is_among(&[generated::AVRO, generated::AVRO_FIELD]) && !AVRO_EXPERT_INFOS.iter().any(is_expert),
-        "No message has {name}. To decode Avro, use Reader::schemas and Reader::records"
+        !is_among(&generated::DATUM_FIELDS) && !DATUM_EXPERT_INFOS.iter().any(is_expert),
+        "No message has {name}. To decode Avro or Protobuf, use Reader::schemas and Reader::records"
     );
     assert!(
         !is_among(&generated::PAYLOAD_FIELDS),

@@ -1,14 +1,16 @@
-//! Writes each request and response as a line of JSON, directly from its tape.
+//! Writes each request and response as a line of JSON, directly from its tape, or as a line of a packet list.
 //!
 //! The keys of a body are the names in Kafka's message definitions, as in [`Message::body`](crate::Message::body).
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
+use std::net::SocketAddr;
 
 use data_encoding::BASE64;
+use hashlink::LinkedHashSet;
 use kraft_analysis::{Analysis, Dissection, Pdu, topic_ids};
-use kraft_net::{PduKind, Side};
+use kraft_net::PduKind;
 use kraft_protocol::bytes::{ExpertGroup, FieldId, FieldNode, FieldValue, LocatedFault, Severity, Tape, payload};
 use kraft_protocol::object_tree::{field_name, spec_of};
 use kraft_protocol::schema::error_codes::ErrorCode;
@@ -16,10 +18,10 @@ use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{
     self, APIS, Api, ErrorCodeSet, FieldType, FilterId, FilterValue, header, values_outside_records,
 };
-use kraft_protocol::util::text::kafka_uuid;
-use kraft_protocol::util::{Direction, Name, NameKind, PduId};
-use kraft_report::NotRead;
+use kraft_protocol::util::text::{kafka_uuid, write_text};
+use kraft_protocol::util::{Direction, Name, NameKind, PduId, TimeDelta};
 use kraft_report::not_read::{MESSAGES, describe_oversized_messages, describe_undecoded};
+use kraft_report::{Narrowing, NotRead, Scope};
 use kraft_state::facts::ClientKey;
 use kraft_state::{CopyStatus, OriginalsOnly, State, count_with_example};
 use serde::ser::{Serialize, SerializeMap, Serializer};
@@ -47,8 +49,12 @@ pub struct MessageExport<W> {
     out: W,
     /// The APIs whose messages are written; empty for all.
     apis: Vec<&'static Api>,
-    /// The clients and topics whose messages are written.
+    /// The clients, groups and topics whose messages are written.
     filter: RecordFilter,
+    /// The selected groups that no message has named so far.
+    unseen_groups: Vec<String>,
+    /// Whether the lines are for people, instead of JSON.
+    pub is_list: bool,
     /// The placeholders of the topic ids without a name in the messages that were skipped.
     skipped_ids: BTreeSet<Name>,
     /// The lines of the messages that may be copies of others.
@@ -69,7 +75,9 @@ impl<W: Write> MessageExport<W> {
         MessageExport {
             out,
             apis,
+            unseen_groups: filter.groups.clone(),
             filter,
+            is_list: false,
             skipped_ids: BTreeSet::new(),
             suspects: OriginalsOnly::default(),
             failure: None,
@@ -115,6 +123,9 @@ impl<W: Write> MessageExport<W> {
         if !self.is_selected(dissection) || copies.status(id) == CopyStatus::Copy {
             return Ok(());
         }
+        if !self.filter.groups.is_empty() && !self.has_selected_group(dissection, pdu, tape, analysis) {
+            return Ok(());
+        }
         if !self.is_of_selected_client(dissection.request.unwrap_or(id), dissection, pdu, analysis.state()) {
             return Ok(());
         }
@@ -135,12 +146,12 @@ impl<W: Write> MessageExport<W> {
         };
         if copies.status(id) == CopyStatus::Suspected {
             let mut held_back = Vec::new();
-            line.write(&mut held_back)?;
+            line.write(self.is_list, &mut held_back)?;
             self.suspects.push(id, copies, held_back);
             return Ok(());
         }
         self.count += 1;
-        line.write(&mut self.out)
+        line.write(self.is_list, &mut self.out)
     }
 
     /// Whether a PDU is a message of a selected API.
@@ -150,14 +161,30 @@ impl<W: Write> MessageExport<W> {
         is_of_api && dissection.kind != PduKind::Stray
     }
 
+    /// Whether a message or its request names a selected group, as for the filter `kraft.group_id`.
+    fn has_selected_group(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> bool {
+        let mut is_selected = false;
+        let mut check = |name: &[u8]| {
+            self.unseen_groups.retain(|group| group.as_bytes() != name);
+            is_selected |= self.filter.groups.iter().any(|group| group.as_bytes() == name);
+        };
+        for name in texts_of(FilterId::GROUP_ID, pdu, tape) {
+            check(name);
+        }
+        for (filter, id) in analysis.implied_ids(dissection) {
+            if filter == FilterId::GROUP_ID {
+                check(&analysis.state().names.bytes(id));
+            }
+        }
+        is_selected
+    }
+
     /// Whether a message has the name or the id of a selected topic.
     fn has_selected_topic(&mut self, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> bool {
         let topics = &mut self.filter.topics;
         let mut is_selected = false;
-        for (field, at, len, value) in values_outside_records(tape.events()) {
-            if matches!(value, FieldValue::Text { .. }) && spec_of(field).filter == Some(FilterId::TOPIC) {
-                is_selected |= topics.selects(payload(pdu.captured, at, len, value.prefix()));
-            }
+        for name in texts_of(FilterId::TOPIC, pdu, tape) {
+            is_selected |= topics.selects(name);
         }
 
         let names = analysis.state().topic_names();
@@ -220,7 +247,7 @@ impl<W: Write> MessageExport<W> {
     /// messages that were only written in part.
     ///
     /// # Errors
-    /// [`io::ErrorKind::InvalidInput`] if a selected client or topic is not in the capture.
+    /// [`io::ErrorKind::InvalidInput`] if a selected client, group or topic is not in the capture.
     pub fn not_read(&self, mut entries: Vec<NotRead>, state: &State) -> io::Result<Vec<NotRead>> {
         entries.extend(describe_undecoded(
             self.damaged,
@@ -236,8 +263,22 @@ impl<W: Write> MessageExport<W> {
         );
         self.filter.clients.require_known(state)?;
         self.filter.topics.require_known(&entries, state)?;
+        let unseen = Narrowing {
+            groups: self.unseen_groups.clone(),
+            ..Narrowing::default()
+        };
+        Scope::new(&unseen, state)?;
         Ok(entries)
     }
+}
+
+/// The strings with a filter in a message, outside of its records.
+fn texts_of<'a>(filter: FilterId, pdu: &Pdu<'a>, tape: &'a Tape) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+    let bytes = pdu.captured;
+    values_outside_records(tape.events()).filter_map(move |(field, at, len, value)| {
+        let is_wanted = matches!(value, FieldValue::Text { .. }) && spec_of(field).filter == Some(filter);
+        is_wanted.then(|| payload(bytes, at, len, value.prefix()))
+    })
 }
 
 /// Whether a message or one of its batches is invalid, or could not be decoded to its end.
@@ -268,8 +309,50 @@ struct FaultJson {
 }
 
 impl MessageLine<'_> {
-    fn write(&self, out: &mut dyn Write) -> io::Result<()> {
-        write_json_line(out, |serializer| self.serialize(serializer))
+    fn write(&self, is_list: bool, out: &mut dyn Write) -> io::Result<()> {
+        if !is_list {
+            return write_json_line(out, |serializer| self.serialize(serializer));
+        }
+        let frame = self.pdu.frame.frame;
+        let (hour, minute, second, milli) = self.pdu.frame.time.date_time().to_hms_milli();
+        let [source, destination] = self.addresses();
+        let mut client = String::new();
+        write_text(self.client_id().as_deref().unwrap_or("-").as_bytes(), &mut client);
+        write!(out, "{frame:6}  {hour:02}:{minute:02}:{second:02}.{milli:03}  ")?;
+        write!(out, "{source} > {destination}  {client}  {}", self.info())?;
+        if let Some(time) = self.dissection.response_time {
+            write!(out, "  [{:.1} ms]", time.as_secs_f64() * 1000.0)?;
+        }
+        writeln!(out)
+    }
+
+    /// The sender and the receiver.
+    fn addresses(&self) -> [SocketAddr; 2] {
+        let state = self.analysis.state();
+        let endpoints = state.connection(self.pdu.connection).endpoints;
+        [self.pdu.sender, self.pdu.sender.other()].map(|side| state.names.socket_address(endpoints[side as usize]))
+    }
+
+    /// The text of the Info column.
+    fn info(&self) -> String {
+        let mut info = String::new();
+        self.analysis
+            .annotate(self.dissection, self.pdu, self.tape)
+            .write_line(&mut info);
+        info
+    }
+
+    /// Each topic in the message once. One whose name is unknown has its id, so that no row loses its topic.
+    fn topics(&self) -> LinkedHashSet<Cow<'_, str>> {
+        let mut topics =
+            LinkedHashSet::from_iter(texts_of(FilterId::TOPIC, self.pdu, self.tape).map(String::from_utf8_lossy));
+        for id in topic_ids(self.pdu, self.tape) {
+            let name = self
+                .analysis
+                .read_topic_name(id, |name| String::from_utf8_lossy(name).into_owned());
+            topics.replace(name.unwrap_or_else(|| kafka_uuid(id).to_string()).into());
+        }
+        topics
     }
 
     /// The top-level field of the PDU whose message type passes a test.
@@ -323,22 +406,18 @@ impl MessageLine<'_> {
 impl Serialize for MessageLine<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let MessageLine { dissection, pdu, .. } = *self;
-        let state = self.analysis.state();
-        let address = |side: Side| {
-            state
-                .names
-                .socket_address(state.connection(pdu.connection).endpoints[side as usize])
-        };
+        let [source, destination] = self.addresses();
         let mut object = serializer.serialize_map(None)?;
         object.serialize_entry("frame", &pdu.frame.frame)?;
         object.serialize_entry("time", &pdu.frame.time)?;
-        object.serialize_entry("source", &address(pdu.sender))?;
-        object.serialize_entry("destination", &address(pdu.sender.other()))?;
+        object.serialize_entry("source", &source)?;
+        object.serialize_entry("destination", &destination)?;
         if dissection.direction == Direction::Request {
             object.serialize_entry("direction", "request")?;
         } else {
             object.serialize_entry("direction", "response")?;
             object.serialize_entry("request_frame", &dissection.counterpart.map(|request| request.frame))?;
+            object.serialize_entry("response_time", &dissection.response_time.map(TimeDelta::as_secs_f64))?;
         }
         object.serialize_entry("api", &dissection.api_name())?;
         object.serialize_entry("api_key", &dissection.api.map(|(key, _)| key))?;
@@ -348,6 +427,8 @@ impl Serialize for MessageLine<'_> {
         }
         object.serialize_entry("client_id", &self.client_id())?;
         object.serialize_entry("size", &pdu.length)?;
+        object.serialize_entry("topics", &self.topics())?;
+        object.serialize_entry("info", &self.info())?;
         object.serialize_entry("header", &self.part(header::is_header))?;
         object.serialize_entry(
             "body",

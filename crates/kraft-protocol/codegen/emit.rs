@@ -441,7 +441,11 @@ impl Emitter {
 
     fn finish(self, messages: &[MessageDef], generated: Vec<GeneratedDef>) -> String {
         let message_rows: Vec<String> = messages.iter().map(message_reference).collect();
-        let mut filter_rows: Vec<String> = self.filters.iter().map(FilterEntry::code).collect();
+        let mut filter_rows: Vec<String> = self
+            .filters
+            .iter()
+            .map(|filter| filter.code(&filter.name, &filter.description()))
+            .collect();
 
         let mut out = String::from("/// The messages by their names.\n");
         let _ = write!(out, "pub mod messages {{\n    use super::*;\n\n{}}}\n\n", self.messages);
@@ -461,6 +465,7 @@ impl Emitter {
             &self.fields,
         );
         write_generated_filters(&mut out, generated, &mut filter_rows);
+        write_short_names(&mut out, &self.filters, &mut filter_rows);
         write_table(&mut out, "All filters.", "FILTERS", "FilterSpec", &filter_rows);
         write_table(&mut out, "All APIs, by their keys.", "APIS", "Api", &api_rows(messages));
         write_table(
@@ -476,21 +481,24 @@ impl Emitter {
 }
 
 impl FilterEntry {
-    /// The `FilterSpec`, as code.
-    fn code(&self) -> String {
+    /// The text for the status bar; may be empty.
+    fn description(&self) -> String {
+        match descriptions::find(&self.name) {
+            Some(description) => description.text.to_owned(),
+            None if self.is_array => format!("Number of {}", lowercase_words(&title(&self.name))),
+            None => String::new(),
+        }
+    }
+
+    /// The `FilterSpec` with this name and description, as code.
+    fn code(&self, name: &str, description: &str) -> String {
         let FilterEntry {
-            name,
             filter_type,
             value_names,
             unit,
-            is_array,
+            ..
         } = self;
-        let title = title(name);
-        let description = match descriptions::find(name) {
-            Some(description) => description.text.to_owned(),
-            None if *is_array => format!("Number of {}", lowercase_words(&title)),
-            None => String::new(),
-        };
+        let title = title(&self.name);
         let unit = match unit {
             Some((singular, plural)) => format!("Some(({singular:?}, {plural:?}))"),
             None => "None".to_owned(),
@@ -534,6 +542,46 @@ fn write_generated_filters(out: &mut String, generated: Vec<GeneratedDef>, rows:
         ));
     }
     out.push_str("}\n\n");
+}
+
+/// Appends an alias to the rows of `FILTERS` for each value in a partition or a batch whose name has a unique last part:
+/// `kraft.vote_granted` for `kraft.partition.vote_granted`. Writes the pairs as `SHORT_NAMES`.
+fn write_short_names(out: &mut String, filters: &[FilterEntry], rows: &mut Vec<String>) {
+    /// The last parts that several filters have, always with the same meaning and type.
+    const SHARED: [&str; 6] = [
+        "compression",
+        "log_start_offset",
+        "magic",
+        "offline_replica",
+        "offline_replicas",
+        "replica_directory_id",
+    ];
+
+    let mut pairs = Vec::new();
+    for filter in filters {
+        let Some((path, short)) = filter.name.rsplit_once('.') else {
+            continue;
+        };
+        let is_part = path == "partition" || path.starts_with("record_batch");
+        let has_value = !["None", "Bytes"].contains(&filter.filter_type);
+        let ending = format!(".{short}\", title");
+        let originals = Vec::from_iter((0..rows.len()).filter(|index| rows[*index].contains(&ending)));
+        if !is_part || !has_value || (originals.len() > 1 && !SHARED.contains(&short)) {
+            continue;
+        }
+        pairs.extend(
+            originals
+                .iter()
+                .map(|original| format!("(FilterId({}), FilterId({original}))", rows.len())),
+        );
+        rows.push(filter.code(short, &format!("Short for kraft.{}", filter.name)));
+    }
+    let _ = writeln!(
+        out,
+        "pub(crate) const SHORT_NAMES: [(FilterId, FilterId); {}] = [{}];",
+        pairs.len(),
+        pairs.join(", ")
+    );
 }
 
 /// Writes a documented static array.

@@ -99,7 +99,7 @@ const EXCERPTS: &[Excerpt] = &[
         section: "topics",
         sorted_by: Some("Bytes in"),
         main: &["Topic", "Cluster", "Status", "Bytes in"],
-        further: &["Records produced", "Records consumed", "Errors", "Offline", "Partitions", "Replicas"],
+        further: &["Records produced", "Records consumed", "Errors", "Offline", "Last metadata", "Under-replicated", "Partitions", "Replicas"],
         verbose: &["Produced/s", "Bytes consumed", "Produce to fetch", "Max produce to fetch", "Leaders", "Producers", "Consumers"],
     },
     Excerpt {

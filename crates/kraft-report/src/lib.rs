@@ -49,7 +49,7 @@ pub use taps::{DIAGNOSIS_TAP, EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap, T
 pub use text::Style;
 pub use text::lines::{Lines, NORMAL, TextBlock, TextStyle, sanitize, width_of};
 pub use timeline::{GroupLag, Interval, Lane, LaneSegment, LaneState, Timeline};
-pub use unnamed_topics::describe_first_unnamed_topic;
+pub use unnamed_topics::{describe_first_unnamed_topic, describe_never_named_topic};
 pub use updates::{ProblemTracker, ProblemUpdate};
 
 use std::collections::BTreeMap;

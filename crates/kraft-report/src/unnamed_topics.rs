@@ -32,10 +32,18 @@ pub(crate) fn describe(placeholders: &[Name], names: &NameTable) -> RedactableTe
     out
 }
 
+/// The warning for the first topic id that has no name in the whole capture.
+pub fn describe_never_named_topic(id: [u8; 16], frame: u32) -> String {
+    format!(
+        "Frame {frame} has the topic id {}, whose name is not in the capture, so it cannot be selected or printed by name. {REMEDY}",
+        kafka_uuid(id)
+    )
+}
+
 /// The warning for the first topic id without a name, for a reader that cannot look ahead.
 pub fn describe_first_unnamed_topic(id: [u8; 16], frame: u32) -> String {
     format!(
-        "Frame {frame} has the topic id {}, whose name is not known yet, so a selection by name skips it. \
+        "Frame {frame} has the topic id {}, whose name is not known yet, so it cannot be selected or printed by name. \
          During a live capture, run kafka-topics.sh --describe now, so that the names are captured",
         kafka_uuid(id)
     )

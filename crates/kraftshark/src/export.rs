@@ -47,6 +47,7 @@ pub(crate) struct ExportSummary {
 /// If an API is unknown, a capture cannot be opened, or the output cannot be written.
 pub(crate) fn run_messages(arguments: &MessagesArguments) -> io::Result<ExitCode> {
     let if_empty = match (&arguments.api[..], &arguments.topic[..], &arguments.input.client[..]) {
+        _ if !arguments.group.is_empty() => Some("No message names the group and matches all other options"),
         ([], [], _) => None,
         (_, [], []) => Some("No message matches --api. To see the APIs: kraftshark -v --table clients FILE"),
         _ => Some("No message matches all options"),
@@ -54,6 +55,12 @@ pub(crate) fn run_messages(arguments: &MessagesArguments) -> io::Result<ExitCode
     run(&arguments.input, if_empty, |mut reader| {
         for topic in &arguments.topic {
             reader = reader.topic(topic);
+        }
+        for group in &arguments.group {
+            reader = reader.group(group);
+        }
+        if arguments.list {
+            reader = reader.list();
         }
         let is_terminal = io::stdout().is_terminal();
         let out: Box<dyn Write> = if is_terminal || is_live(&arguments.input) {

@@ -28,7 +28,7 @@ typedef struct {
     gboolean needs_builtin_fields;         /* a field of Wireshark's built-in Kafka dissector is needed */
     gboolean has_subdissectors;            /* keys or values are needed by subdissectors */
     dissector_handle_t json;               /* for values that are JSON; NULL if its items are not needed */
-    gboolean needs_payloads;               /* keys or values are needed by subdissectors, or to decode Avro */
+    gboolean needs_payloads;               /* keys or values are needed by subdissectors, or to decode them */
     gboolean is_visible;                   /* the whole tree is visible, including texts */
     gboolean needs_protocol_item;          /* the protocol's item is needed, not only fields below it */
     gboolean needs_label;                  /* the text of that item is needed */
@@ -203,7 +203,7 @@ gboolean kraft_has_later_passes(void);
 gboolean kraft_compute_marks(void);
 void kraft_paint_marks(kraft_pdu *frame);
 gboolean kraft_filter_reads_marks(const char *filter);
-void kraft_warn_of_early_marks(void);
+void kraft_warn_of_empty_fields(void);
 guint32 kraft_revisit_frame(guint32 frame);
 gboolean kraft_frame_has_pdus(guint32 frame);
 gboolean kraft_may_start_kafka(const guint8 *captured, guint32 length);
@@ -225,7 +225,7 @@ void kraft_warn_of_builtin_details(void);
 void kraft_file_opened(const range_t *controller_ports, const range_t *tls_ports, guint32 session_timeout_ms,
     gboolean verifies_all_records, gboolean reassembles, gboolean reassembles_out_of_order, const char *topic_names_file);
 void kraft_set_schema_folder(const char *folder);
-gboolean kraft_is_avro_referenced(void);
+gboolean kraft_is_datum_referenced(void);
 void kraft_add_builtin_port(guint16 port);
 void kraft_add_broker_port(guint16 port);
 void kraft_file_closed(gboolean keeps_marks);

@@ -43,9 +43,9 @@ kraft_register_preferences(void)
         "Turn this on to make the report decompress and check all records. Otherwise, it checks the checksum of every batch, but the "
         "records only in the first 256 KiB of each connection, and again after a producer gets an error.",
         &kraft_prefs.verifies_all_records);
-    prefs_register_directory_preference(module, "schemas", "Folder with Avro schemas",
-        "Keys and values with the prefix of a Schema Registry are decoded with the file ID.avsc in this folder, where ID is "
-        "their schema id.",
+    prefs_register_directory_preference(module, "schemas", "Folder with Avro and Protobuf schemas",
+        "Keys and values with the prefix of a Schema Registry are decoded with the file ID.avsc or ID.proto in this folder, "
+        "where ID is their schema id. Without a prefix, the files TOPIC-key and TOPIC-value with these extensions apply.",
         &kraft_prefs.schema_folder);
     prefs_register_filename_preference(module, "topic_names", "File with topic names",
         "The output of kafka-topics.sh --describe, for topic ids whose names are not in the capture.", &topic_names_file, FALSE);

@@ -207,7 +207,7 @@ determine_needs(kraft_pdu *pdu)
     pdu->json = tree ? kraft_json_if_needed(pdu->is_visible) : NULL;
     pdu->needs_payloads = pdu->has_subdissectors || pdu->json
         || (kraft_prefs.has_schema_folder
-            && (pdu->needs_experts || has_expert_column || (tree && kraft_is_avro_referenced())));
+            && (pdu->needs_experts || has_expert_column || (tree && kraft_is_datum_referenced())));
     pdu->needs_builtin_fields = tree && are_builtin_fields_needed();
     pdu->needs_fields = pdu->is_visible || pdu->needs_payloads || pdu->needs_builtin_fields
         || (tree && (is_protocol_referenced(proto_kraft) || !PTREE_DATA(tree)->fake_protocols));
@@ -386,7 +386,7 @@ kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, voi
     gboolean has_findings;
 
     if (!has_run)
-        kraft_warn_of_early_marks();
+        kraft_warn_of_empty_fields();
     has_run = TRUE;
     if (kraft_may_queue(pinfo, tree)) {
         kraft_end_queued_frame(pinfo);

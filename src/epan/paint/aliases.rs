@@ -45,7 +45,7 @@ impl AliasItems<'_, '_> {
         for node in nodes.fields() {
             for alias in self.aliases.iter().filter(|alias| alias.repeats(&node, is_in_records)) {
                 match node.filter_value() {
-                    topic_id @ FilterValue::Uuid(_) => {
+                    topic_id @ FilterValue::Uuid(_) if !alias.hf.accepts(topic_id) => {
                         pdu.read_name(topic_id, |name| self.add_value(alias, FilterValue::Text(name)));
                     }
                     value => self.add_value(alias, value),

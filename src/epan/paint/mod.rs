@@ -7,8 +7,8 @@
 #![forbid(unsafe_code)]
 
 mod aliases;
-mod avro;
 mod content;
+mod datum;
 mod experts;
 mod generated;
 mod marks;

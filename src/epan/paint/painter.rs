@@ -3,7 +3,7 @@
 use kraft_analysis::AnnotatedPdu;
 use kraft_diagnosis::ExpertItem;
 use kraft_protocol::bytes::{ByteRange, FieldId, FoundValue};
-use kraft_protocol::decode::avro::AvroDecoder;
+use kraft_protocol::decode::datum::DatumDecoder;
 use smallvec::SmallVec;
 
 use super::generated::GeneratedItems;
@@ -65,11 +65,11 @@ pub(super) struct Painter<'p> {
     pub(super) findings: &'p [ExpertItem],
     /// The indexes of the findings that were attached to an item.
     pub(super) attached_findings: SmallVec<[usize; 8]>,
-    /// The most severe expert item that only painting finds, such as a missing Avro schema.
+    /// The most severe expert item that only painting finds, such as a missing schema.
     pub(super) worst_own_expert: Option<RegisteredExpert>,
 
     // The parts of the `PaintState`.
-    pub(super) avro: Option<&'p mut AvroDecoder>,
+    pub(super) decoder: Option<&'p mut DatumDecoder>,
     pub(super) json_items: &'p mut u32,
     pub(super) text: &'p mut String,
 

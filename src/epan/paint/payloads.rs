@@ -1,11 +1,12 @@
-//! Shows the payloads of records: keys, values, and values of headers. Below each are its schema id, its text, its Avro
+//! Shows the payloads of records: keys, values, and values of headers. Below each are its schema id, its text, its decoded
 //! fields, and the items of a subdissector.
 
 use kraft_protocol::bytes::{ByteRange, FieldNode, FieldValue};
+use kraft_protocol::decode::datum::{Datum, JsonStart, TopicSchema};
 use kraft_protocol::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use kraft_protocol::decode::{JsonShape, schema_registry};
 use kraft_protocol::schema::{FilterId, FilterValue, generated};
-use kraft_protocol::summary::records::{as_printable_text, printable_prefix};
+use kraft_protocol::summary::records::printable_prefix;
 use kraft_protocol::util::{text, truncate_name};
 
 use super::painter::{Painter, TreeLevel};
@@ -86,14 +87,14 @@ impl Painter<'_> {
             set_text_label(level.parent, node);
         }
         if let Some(filter) = role.schema_id_field() {
-            let needs_avro = self.avro.is_some() && packet.needs_payloads != 0;
-            if needs_avro || packet.needs(filter) {
-                self.add_schema_items(filter, node, level);
+            let needs_datum = self.decoder.is_some() && packet.needs_payloads != 0;
+            if needs_datum || packet.needs(filter) {
+                self.add_schema_items(role, filter, node, level);
             }
         }
         // A visible tree alone does not need this field, because the label of the payload has the text already.
         if packet.registry.is_referenced(role.text_field()) {
-            if let Some(text) = as_printable_text(schema_registry::json_payload(node.payload())) {
+            if let Some(text) = text::as_printable_text(schema_registry::json_payload(node.payload())) {
                 let start = ByteRange {
                     len: 0,
                     ..node.payload_range()
@@ -110,35 +111,65 @@ impl Painter<'_> {
         }
     }
 
-    /// Adds the schema id of a payload as `filter`, if it has one, and then its Avro fields or a note.
-    fn add_schema_items(&mut self, filter: FilterId, node: &FieldNode, level: &TreeLevel) {
-        let bytes = node.payload();
-        let Some((id, _)) = schema_registry::split_prefix(bytes) else {
-            return;
-        };
-        if self.read_topic_name(level, schema_registry::is_internal_topic) == Some(true) {
+    /// Adds the schema id of a payload as `filter`, if it has one, and then its decoded fields or a note.
+    fn add_schema_items(&mut self, role: PayloadRole, filter: FilterId, node: &FieldNode, level: &TreeLevel) {
+        if self.is_in_internal_topic(level) {
             return;
         }
+        let bytes = node.payload();
+        let of_topic = self.topic_schema(role == PayloadRole::Key, level);
 
         // The datum borrows the decoder while items are added.
-        let mut decoder = self.avro.take();
-        let decoded = decoder.as_mut().map_or(Ok(None), |decoder| decoder.decode(bytes));
-        // The Avro decoder overrides the heuristic: bytes that match their schema have a Schema Registry prefix, even
-        // if they look like numbers.
-        let has_id = !matches!(decoded, Ok(None)) || schema_registry::schema_id(bytes).is_some();
+        let mut decoder = self.decoder.take();
+        let decoded = decoder
+            .as_mut()
+            .map_or(Ok(None), |decoder| decoder.decode(bytes, of_topic));
+        // The decoder overrides the heuristic: bytes that match a schema show whether they have a Schema Registry prefix,
+        // even if they look like numbers.
+        let has_id = match &decoded {
+            Ok(Some(datum)) => datum.bytes.len() < bytes.len(),
+            Err(_) if of_topic.is_none() => true,
+            _ => schema_registry::schema_id(bytes).is_some(),
+        };
         let range = node.payload_range();
-        if has_id && self.packet.needs(filter) {
+        if let (Some((id, _)), true) = (
+            schema_registry::split_prefix(bytes),
+            has_id && self.packet.needs(filter),
+        ) {
             let start = ByteRange { len: 0, ..range };
             level.parent.add(filter, start, FilterValue::Int(id.into())).generated();
             self.item_count += 1;
         }
         match decoded {
-            Ok(Some(datum)) => self.add_avro_datum(level.parent, range, datum),
+            Ok(Some(datum)) => self.add_datum(level.parent, range, datum),
             Ok(None) => {}
-            Err(problem) => self.add_avro_problem(level.parent, range, &problem),
+            Err(problem) => self.add_datum_problem(level.parent, range, &problem),
         }
-        self.count_avro_values(decoder.as_ref().map_or(0, |decoder| decoder.values_read()));
-        self.avro = decoder;
+        self.count_datum_values(decoder.as_ref().map_or(0, |decoder| decoder.values_read()));
+        self.decoder = decoder;
+    }
+
+    /// Decodes a key or value for the line of its record. Returns `None` if there is no schema that fits.
+    pub(super) fn json_start(&mut self, bytes: &[u8], is_key: bool, level: &TreeLevel) -> Option<JsonStart> {
+        if self.decoder.is_none() || self.is_in_internal_topic(level) {
+            return None;
+        }
+        let of_topic = self.topic_schema(is_key, level);
+        let decoder = self.decoder.as_mut()?;
+        let json = decoder.decode(bytes, of_topic).ok().flatten().map(Datum::json_start);
+        let count = decoder.values_read();
+        self.count_datum_values(count);
+        json
+    }
+
+    fn is_in_internal_topic(&self, level: &TreeLevel) -> bool {
+        self.read_topic_name(level, schema_registry::is_internal_topic) == Some(true)
+    }
+
+    /// The file for the keys or values of the surrounding topic that have no prefix, if any.
+    fn topic_schema(&self, is_key: bool, level: &TreeLevel) -> Option<TopicSchema> {
+        let decoder = self.decoder.as_ref()?;
+        self.read_topic_name(level, |topic| decoder.topic_schema(topic, is_key))?
     }
 
     /// The dissector that Decode As or a script has selected for this part of the surrounding topic's records, if any.

@@ -39,7 +39,7 @@ pub(in crate::epan) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &Frame
         findings: pdu.findings(),
         attached_findings: SmallVec::new(),
         worst_own_expert: None,
-        avro: state.avro.as_mut(),
+        decoder: state.decoder.as_mut(),
         json_items: &mut state.json_items,
         text: &mut state.text,
         last_item: None,

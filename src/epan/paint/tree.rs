@@ -95,7 +95,9 @@ impl<'p> Painter<'p> {
             values::add_field(level.parent, filter, node, value)
         };
         if self.packet.is_visible() {
-            values::set_label(item, node, value, level.topic, self.pdu);
+            let pdu = self.pdu;
+            let decode = &mut |bytes: &[u8], is_key| self.json_start(bytes, is_key, level);
+            values::set_label(item, node, value, level.topic, decode, pdu);
         }
         self.item_count += 1;
         Some(item)

@@ -58,6 +58,7 @@ pub(super) fn set_label(
     node: &FieldNode,
     value: FilterValue,
     topic: Option<FoundValue>,
+    decode: summary::records::PayloadDecoder,
     pdu: &AnnotatedPdu,
 ) {
     let field = node.spec();
@@ -70,7 +71,8 @@ pub(super) fn set_label(
         }
         (FilterValue::Present, _) => item.set_label(|out| {
             let view = node.view();
-            let is_labeled = summary::records::write_item(node.id, &view, is_produced(pdu), pdu.names(), out);
+            let is_labeled =
+                summary::records::write_decoded_item(node.id, &view, is_produced(pdu), pdu.names(), decode, out);
             if !is_labeled {
                 out.push_str(title);
                 // The label of an incomplete struct would take its missing fields for empty.

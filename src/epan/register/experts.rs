@@ -6,7 +6,7 @@ use std::mem;
 use foldhash::HashMap;
 use kraft_diagnosis::checks::expert_rules;
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, FAULT_EXPERT_INFOS, Severity};
-use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
+use kraft_protocol::decode::datum::DATUM_EXPERT_INFOS;
 use kraft_protocol::schema::generated;
 use kraft_report::MARK_EXPERT_INFOS;
 
@@ -19,7 +19,7 @@ use crate::epan::sys;
 /// Call this only during epan's registration.
 pub(super) unsafe fn register_experts() -> HashMap<&'static str, RegisteredExpert> {
     let mut infos: Vec<&'static ExpertInfo> = FAULT_EXPERT_INFOS.iter().collect();
-    infos.extend(&AVRO_EXPERT_INFOS);
+    infos.extend(&DATUM_EXPERT_INFOS);
     infos.extend(&MARK_EXPERT_INFOS);
     infos.push(&INTERNAL_ERROR);
     for rule in expert_rules() {

@@ -7,7 +7,7 @@ use std::ptr;
 use foldhash::HashMap;
 use kraft_analysis::REPEATED_FIELDS;
 use kraft_protocol::bytes::FAULT_EXPERT_INFOS;
-use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
+use kraft_protocol::decode::datum::DATUM_EXPERT_INFOS;
 use kraft_protocol::decode::records::{
     CONTROL_VALUES, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE,
 };
@@ -76,8 +76,8 @@ pub(super) fn build_registry(
     let hf = |filter: FilterId| HeaderField::new(&fields[filter.index()]);
     let mut record_fields: Vec<HeaderField> = with_aliases(record_filters()).map(hf).collect();
     record_fields.extend(FAULT_EXPERT_INFOS.iter().map(|fault| experts[fault.name].hf()));
-    let mut avro_fields = vec![hf(generated::AVRO), hf(generated::AVRO_FIELD)];
-    avro_fields.extend(AVRO_EXPERT_INFOS.iter().map(|note| experts[note.name].hf()));
+    let mut datum_fields = generated::DATUM_FIELDS.map(hf).to_vec();
+    datum_fields.extend(DATUM_EXPERT_INFOS.iter().map(|note| experts[note.name].hf()));
 
     Registry {
         filters: fields,
@@ -88,13 +88,13 @@ pub(super) fn build_registry(
         field_flags: field_flags(fields),
         experts,
         mark_rows,
-        avro_fields,
+        datum_fields,
     }
 }
 
 /// These filters, and their aliases.
 fn with_aliases(mut filters: BTreeSet<FilterId>) -> impl Iterator<Item = FilterId> {
-    for (alias, original) in generated::ALIASES {
+    for (alias, original) in generated::aliases() {
         if filters.contains(&original) {
             filters.insert(alias);
         }

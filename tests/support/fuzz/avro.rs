@@ -1,7 +1,7 @@
 //! Fuzzes Avro schemas and data. An input consists of schemas, a zero byte, and a datum. The schemas are separated by
 //! [`SEPARATOR`] and have the ids 1, 2 and so on. The datum uses the last one, which may refer to the others.
 
-use kraft_protocol::decode::avro::{AvroDatum, AvroDecoder, AvroField, AvroPath, MAX_PATH_LEN, max_values};
+use kraft_protocol::decode::datum::{Datum, DatumDecoder, DatumField, DatumPath, MAX_PATH_LEN, max_values};
 
 /// The byte between two schemas. JSON cannot contain it.
 pub const SEPARATOR: u8 = 1;
@@ -22,26 +22,26 @@ pub fn run(input: &[u8]) -> bool {
     let schemas: Vec<&[u8]> = input[..end].split(|byte| *byte == SEPARATOR).collect();
     let data = &input[end + 1..];
     let payload = [&[0][..], &(schemas.len() as u32).to_be_bytes(), data].concat();
-    let mut decoder = AvroDecoder::with_schemas((1..).zip(schemas));
+    let mut decoder = DatumDecoder::with_schemas((1..).zip(schemas));
 
-    let result = decoder.decode(&payload);
+    let result = decoder.decode(&payload, None);
     match &result {
         Ok(Some(datum)) => check_fields(*datum, data.len()),
         Ok(None) => {}
         Err(problem) => assert!(!problem.to_string().contains(char::is_control), "{problem:?}"),
     }
-    let json = result.map(|datum| datum.map(AvroDatum::to_json));
+    let json = result.map(|datum| datum.map(Datum::to_json));
     assert!(decoder.values_read() <= 17 * max_values(data.len()));
-    let again = decoder.decode(&payload).map(|datum| datum.map(AvroDatum::to_json));
+    let again = decoder.decode(&payload, None).map(|datum| datum.map(Datum::to_json));
     assert_eq!(json, again, "the result depends on the previous call");
     matches!(json, Ok(Some(_)))
 }
 
 /// Checks that each field is inside its parent and after its predecessor, and that its path is bounded.
-fn check_fields(datum: AvroDatum, len: usize) {
-    let end_of = |field: &AvroField| field.range.at + field.range.len;
-    let mut open: Vec<AvroField> = Vec::new();
-    let mut path = AvroPath::default();
+fn check_fields(datum: Datum, len: usize) {
+    let end_of = |field: &DatumField| field.range.at + field.range.len;
+    let mut open: Vec<DatumField> = Vec::new();
+    let mut path = DatumPath::default();
     let mut text = String::new();
     for field in datum.fields() {
         if let Some(previous) = open.get(field.depth) {

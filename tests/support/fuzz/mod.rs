@@ -11,4 +11,5 @@ pub mod mutator;
 pub mod opening;
 pub mod outputs;
 pub mod pdu;
+pub mod protobuf;
 pub mod tls;

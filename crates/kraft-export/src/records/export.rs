@@ -14,7 +14,7 @@ use kraft_report::NotRead;
 use kraft_state::facts::read_partitions;
 use kraft_state::{CopyStatus, OriginalsOnly, State, count_with_example};
 
-use super::avro::AvroExport;
+use super::datum::DatumExport;
 use super::queue::RecordQueue;
 use super::record::Record;
 use super::transfer::{Delivery, RecordFilter, RecordMessage, Transfer, record_direction};
@@ -41,15 +41,15 @@ pub struct RecordExport {
     queue: RecordQueue,
     unread: UnreadRecords,
     /// `None` if there is no folder with schemas.
-    avro: Option<AvroExport>,
+    decoder: Option<DatumExport>,
 }
 
 impl RecordExport {
-    /// Creates an export of the records that pass `filter`. It decodes Avro if there is a folder with schemas.
+    /// Creates an export of the records that pass `filter`. It decodes Avro and Protobuf if there is a folder with schemas.
     pub fn new(filter: RecordFilter, schema_folder: Option<&Path>) -> RecordExport {
         RecordExport {
             filter,
-            avro: schema_folder.map(AvroExport::new),
+            decoder: schema_folder.map(DatumExport::new),
             ..RecordExport::default()
         }
     }
@@ -110,8 +110,8 @@ impl RecordExport {
     /// Removes the next record whose outcome is known. Returns `None` if there is none for now.
     pub fn next_record(&mut self) -> Option<Record> {
         let mut record = self.queue.pop(&mut self.unread)?;
-        if let Some(avro) = &mut self.avro {
-            avro.add_decoded(&mut record);
+        if let Some(decoder) = &mut self.decoder {
+            decoder.add_decoded(&mut record);
         }
         record.decode_json();
         Some(record)
@@ -124,8 +124,8 @@ impl RecordExport {
     pub fn write_records(&mut self, mut out: &mut dyn io::Write) -> io::Result<u64> {
         let mut count = 0;
         while let Some(mut record) = self.queue.pop(&mut self.unread) {
-            match &mut self.avro {
-                Some(avro) => avro.write_json(&record, out)?,
+            match &mut self.decoder {
+                Some(decoder) => decoder.write_json(&record, out)?,
                 None => {
                     record.decode_json();
                     record.write_json(&mut out)?;
@@ -172,16 +172,16 @@ impl RecordExport {
     pub fn restart(&mut self) {
         *self = RecordExport {
             filter: std::mem::take(&mut self.filter),
-            avro: self.avro.take(),
+            decoder: self.decoder.take(),
             ..RecordExport::default()
         };
     }
 
     /// Everything that may hide records: the defects of the capture, which the host passes in, and the messages and
-    /// batches that could not be exported. Also the keys and values that could not be decoded as Avro.
+    /// batches that could not be exported. Also the keys and values that could not be decoded.
     pub fn not_read(&self, mut entries: Vec<NotRead>, state: &State) -> Vec<NotRead> {
         entries.extend(self.unread.describe(&self.filter, state));
-        entries.extend(self.avro.iter().flat_map(AvroExport::describe));
+        entries.extend(self.decoder.iter().flat_map(DatumExport::describe));
         entries
     }
 

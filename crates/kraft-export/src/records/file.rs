@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use kraft_protocol::decode::JsonShape;
 use kraft_protocol::object_tree::Value;
-use kraft_protocol::summary::records::as_printable_text;
+use kraft_protocol::util::text::as_printable_text;
 
 use super::record::{Record, RecordDirection, RecordStatus};
 

@@ -7,11 +7,11 @@
 //!         in a message    for their responses       time is decoded    its line of JSON
 //! ```
 //!
-//! avro.rs adds the decoded form of Avro keys and values, and unread.rs counts what cannot be exported.
+//! datum.rs adds the decoded form of keys and values, and unread.rs counts what cannot be exported.
 //!
 //! Batches stay as they are on the wire until their records are asked for, so a compressed one takes no more memory.
 
-mod avro;
+mod datum;
 pub(crate) mod export;
 pub(crate) mod file;
 mod queue;

@@ -27,6 +27,8 @@ pub struct RecordFilter {
     pub clients: ClientFilter,
     /// The topics whose records are exported.
     pub topics: TopicFilter,
+    /// The groups whose messages are exported; empty for all. This does not apply to records, which name no group.
+    pub groups: Vec<String>,
     /// `None` for both directions.
     pub direction: Option<RecordDirection>,
 }

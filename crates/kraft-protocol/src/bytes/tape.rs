@@ -1046,7 +1046,7 @@ impl<'a> FoundValue<'a> {
 }
 
 /// A range of bytes in a PDU, for example the one that a finding is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ByteRange {
     /// Offset of the first byte.
     pub at: u32,

@@ -1,11 +1,11 @@
 //! Decodes the bytes of a PDU according to the schema. The result is a [tape](crate::bytes::Tape) of events.
 
-pub mod avro;
 pub(crate) mod compression;
 pub mod connect;
 mod context;
 mod coordinator;
 pub mod crc;
+pub mod datum;
 mod echoed_secrets;
 mod find_coordinator;
 mod json;

@@ -40,8 +40,8 @@ pub fn schema_id(bytes: &[u8]) -> Option<u32> {
 }
 
 /// Whether bytes that can have a prefix are more likely numbers, text after its length, or JSON after the prefix, than
-/// Avro.
-pub(crate) fn is_unlike_avro(bytes: &[u8]) -> bool {
+/// Avro or Protobuf.
+pub(crate) fn is_unlike_datum(bytes: &[u8]) -> bool {
     let is_text = after_length(bytes).is_some_and(|text| std::str::from_utf8(text).is_ok());
     let is_json = matches!(json_payload(bytes), [b'{', .., b'}'] | [b'[', .., b']']);
     may_be_numbers(bytes) || is_text || is_json
@@ -97,7 +97,7 @@ fn skip_message_indexes(data: &[u8]) -> Option<&[u8]> {
 }
 
 /// Reads a zigzag varint. Returns `None` if it is incomplete or negative.
-fn read_index(reader: &mut ByteReader) -> Option<u32> {
+pub(crate) fn read_index(reader: &mut ByteReader) -> Option<u32> {
     let varint = reader.varint().ok()?;
     u32::try_from(zigzag_decode(varint.value)).ok()
 }

@@ -6,7 +6,7 @@ pub use super::tables::generated_filters::*;
 /// Marks each response. Some structs on the wire have this name, too.
 pub const RESPONSE: FilterId = FilterId::named("kraft.response");
 /// Names that users are likely to try, each with the filter that it stands for.
-pub const ALIASES: [(FilterId, FilterId); 7] = [
+const ALIASES: [(FilterId, FilterId); 9] = [
     (NESTED_TOPIC_NAME, FilterId::TOPIC),
     (TOPIC_NAME, FilterId::TOPIC),
     (PARTITION_ID, FilterId::PARTITION),
@@ -14,7 +14,23 @@ pub const ALIASES: [(FilterId, FilterId); 7] = [
     (KEY, FilterId::named("kraft.record.key")),
     (VALUE, FilterId::named("kraft.record.value")),
     (OFFSET, FilterId::named("kraft.record.offset")),
+    (
+        COMPRESSION_TYPE,
+        FilterId::named("kraft.record_batch.attributes.compression"),
+    ),
+    (
+        COMPRESSION_TYPE,
+        FilterId::named("kraft.record_set.attributes.compression"),
+    ),
 ];
+/// A field of PushTelemetry, whose name users also try for batches.
+const COMPRESSION_TYPE: FilterId = FilterId::named("kraft.compression_type");
+
+/// Each alias with a filter that it stands for. An alias may stand for several.
+pub fn aliases() -> impl Iterator<Item = (FilterId, FilterId)> {
+    ALIASES.into_iter().chain(super::tables::SHORT_NAMES)
+}
+
 /// The length prefixes of a record's key and value, and of those of its headers.
 pub const LENGTH_FIELDS: [FilterId; 4] = [
     RECORD_KEY_LENGTH,
@@ -38,5 +54,7 @@ pub const PAYLOAD_FIELDS: [FilterId; 5] = [
     RECORD_KEY_SCHEMA_ID,
     RECORD_VALUE_SCHEMA_ID,
 ];
+/// The fields of keys and values that were decoded with a schema.
+pub const DATUM_FIELDS: [FilterId; 4] = [AVRO, AVRO_FIELD, PROTOBUF, PROTOBUF_FIELD];
 /// The prefix of the filter names of all findings and faults.
 pub const EXPERT: &str = "kraft.expert.";

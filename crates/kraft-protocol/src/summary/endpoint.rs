@@ -2,10 +2,11 @@
 
 use std::fmt::Write;
 
-use super::phrases::write_short;
+use super::phrases::{array_length, write_and_more, write_short};
+use crate::bytes::StructView;
 use crate::schema::values::{SECURITY_PROTOCOLS, enum_name};
 use crate::util::text::write_number;
-use crate::views::ControllerListener;
+use crate::views::{ControllerListener, RedirectingResponse, View};
 
 /// Writes a listener as in `advertised.listeners`: `EXTERNAL://host:9092 (SASL_SSL)`.
 pub(crate) fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, out: &mut String) {
@@ -41,6 +42,21 @@ pub(crate) fn write_node(node: Option<impl Into<i64>>, host: &[u8], port: i64, o
             out.push(')');
         }
         None => write_address(host, port, out),
+    }
+}
+
+/// Writes where a Produce or Fetch response with an error sends its client (KIP-951): `, redirect to kafka-2:9092`.
+pub(crate) fn write_redirect(response: StructView, out: &mut String) {
+    let Some(response) = response.cast::<RedirectingResponse>() else {
+        return;
+    };
+    let Some(first) = response.node_endpoints().next() else {
+        return;
+    };
+    if let (Some(host), Some(port)) = (first.host(), first.port()) {
+        out.push_str(", redirect to ");
+        write_address(host, port.into(), out);
+        write_and_more(array_length(response.node_endpoints()), "address", "addresses", out);
     }
 }
 

@@ -43,6 +43,9 @@ fn write_session(request: FetchRequest, out: &mut String) {
 /// orders-0, 3 records, offsets 5 to 7, high watermark 8, 1234 bytes`; a list of partitions; or the error.
 pub(crate) fn response(response: FetchResponse, context: &SummaryContext, out: &mut String) {
     let failed = write_errors(response.untyped(), out);
+    if failed {
+        super::endpoint::write_redirect(response.untyped(), out);
+    }
     match partitions::count(response.responses()) {
         0 if failed => {}
         0 if response.session_id().is_some_and(|session| session > 0) => out.push_str(", nothing new"),

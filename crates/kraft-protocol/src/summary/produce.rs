@@ -37,6 +37,9 @@ pub(crate) fn request(request: ProduceRequest, context: &SummaryContext, out: &m
 /// and 2 more partitions`.
 pub(crate) fn response(response: ProduceResponse, context: &SummaryContext, out: &mut String) {
     let failed = write_errors(response.untyped(), out);
+    if failed {
+        super::endpoint::write_redirect(response.untyped(), out);
+    }
     if failed && partitions::count(response.responses()) != 1 {
         return;
     }

@@ -6,12 +6,13 @@ use super::batches::{EntryContent, batch_offsets, write_offsets};
 use super::phrases::{self, write_short};
 use super::{coordinator, metadata_records};
 use crate::bytes::{FieldId, FieldValue, FoundValue, StructView, TapeEvent};
+use crate::decode::datum::JsonStart;
 use crate::decode::records::{BASE_OFFSET, CONTROL_TYPE, METADATA_TYPE};
-use crate::decode::schema_registry::json_payload;
+use crate::decode::schema_registry::{PREFIX_LEN, json_payload, schema_id};
 use crate::schema::values::{self, enum_name};
 use crate::schema::{self, CoordinatorTopic, MessageSpec};
 use crate::util::NameTable;
-use crate::util::text::{truncate_utf8, write_number, write_text};
+use crate::util::text::{is_printable, truncate_utf8, write_number, write_text};
 use crate::views::batches::{Record, RecordBatch, RecordHeader};
 use crate::views::control_records::ControlRecord;
 use crate::views::message_sets::RecordSet;
@@ -24,14 +25,29 @@ const MAX_TEXT_LENGTH: usize = 100;
 /// Writes the whole text of a record-related tree item, including its title. Returns false, and writes nothing, for any
 /// other struct. `is_produced` is whether it is in a Produce request. `names` provides the names of topic ids.
 pub fn write_item(id: FieldId, view: &StructView, is_produced: bool, names: &NameTable, out: &mut String) -> bool {
+    write_decoded_item(id, view, is_produced, names, &mut |_, _| None, out)
+}
+
+/// Decodes the bytes of a value, or of a key if the flag is set. Returns `None` if there is no schema that fits.
+pub type PayloadDecoder<'a> = &'a mut dyn FnMut(&[u8], bool) -> Option<JsonStart>;
+
+/// Like [`write_item`], but the line of a record shows what `decode` makes of its key and value.
+pub fn write_decoded_item(
+    id: FieldId,
+    view: &StructView,
+    is_produced: bool,
+    names: &NameTable,
+    decode: PayloadDecoder,
+    out: &mut String,
+) -> bool {
     if let Some(batch) = view.cast::<RecordBatch>() {
         write_batch(batch, is_produced, out);
     } else if let Some(record) = view.cast::<Record>() {
-        write_record(record, names, out);
+        write_record(record, names, decode, out);
     } else if let Some(header) = view.cast::<RecordHeader>() {
         write_header(header, out);
     } else if let Some(set) = view.cast::<RecordSet>() {
-        write_legacy_message(set, out);
+        write_legacy_message(set, decode, out);
     } else if let Some(metadata) = view.cast::<MetadataRecord>() {
         write_metadata_record(metadata, names, out);
     } else if let Some(control) = view.cast::<ControlRecord>() {
@@ -208,7 +224,7 @@ pub(crate) fn write_offset_and_types(view: &StructView, out: &mut String) -> boo
 
 /// Writes `Record: offset 4003, key "k1", 2 bytes: v1`, or the decoded content of a record that Kafka has written. A
 /// produced record whose offset is not known has its offset delta instead.
-fn write_record(record: Record, names: &NameTable, out: &mut String) {
+fn write_record(record: Record, names: &NameTable, decode: PayloadDecoder, out: &mut String) {
     out.push_str("Record");
     let _ = match (record.offset(), record.offset_delta()) {
         (Some(offset), _) => write!(out, ": offset {offset}"),
@@ -232,7 +248,7 @@ fn write_record(record: Record, names: &NameTable, out: &mut String) {
         coordinator::write_record(&record.untyped(), names, out);
         return;
     }
-    write_key_and_value(record.key(), record.value(), out);
+    write_key_and_value(record.key(), record.value(), decode, out);
 }
 
 /// Writes `Record Header: content-type = application/json`.
@@ -252,17 +268,24 @@ fn write_header(header: RecordHeader, out: &mut String) {
 }
 
 /// Writes `, key "k1", 5 bytes: hello`. Of a secret, only the size is shown.
-fn write_key_and_value(key: Option<FoundValue>, value: Option<FoundValue>, out: &mut String) {
+fn write_key_and_value(key: Option<FoundValue>, value: Option<FoundValue>, decode: PayloadDecoder, out: &mut String) {
+    let mut decoded = |payload: FoundValue, is_key| match payload.value {
+        FieldValue::Bytes { .. } => decode(payload.payload(), is_key),
+        _ => None,
+    };
     if let Some(key) = key.filter(|key| key.value != FieldValue::Null) {
         let bytes = key.payload();
-        match printable_prefix(bytes) {
-            Some(text) => {
-                out.push_str(", key \"");
-                write_text(text.as_bytes(), out);
-                out.push_str(if text.len() < bytes.len() { "...\"" } else { "\"" });
-            }
-            None => {
-                let _ = write!(out, ", key of {} bytes", key.size());
+        if let Some(json) = decoded(key, true) {
+            out.push_str(", key ");
+            write_start(&json, out);
+        } else if let Some(text) = printable_prefix(bytes) {
+            out.push_str(", key \"");
+            write_text(text.as_bytes(), out);
+            out.push_str(if text.len() < bytes.len() { "...\"" } else { "\"" });
+        } else {
+            let _ = write!(out, ", key of {} bytes", key.size());
+            if let Some(id) = schema_id(bytes) {
+                let _ = write!(out, " with schema {id}");
             }
         }
     }
@@ -275,23 +298,31 @@ fn write_key_and_value(key: Option<FoundValue>, value: Option<FoundValue>, out: 
         Some(value) => {
             out.push_str(", ");
             phrases::write_count(value.size() as u64, "byte", "bytes", out);
-            write_value_start(value.payload(), out);
+            write_value_start(decoded(value, false).as_deref().unwrap_or(value.payload()), out);
         }
         None => {}
     }
 }
 
-/// Writes the start of a value: `: {"id":7...`, or `: \x00\x01abc` if it is not text. Writes nothing without bytes.
+/// Writes `: hello`, or `, schema 3: \x02abc`. Writes nothing without bytes.
 fn write_value_start(value: &[u8], out: &mut String) {
+    let mut content = json_payload(value);
+    if let Some(id) = schema_id(content) {
+        let _ = write!(out, ", schema {id}");
+        content = &content[PREFIX_LEN as usize..];
+    }
+    if !content.is_empty() {
+        out.push_str(": ");
+        write_start(content, out);
+    }
+}
+
+/// Writes the start of some bytes: `{"id":7...`, or `\x00\x01abc` if they are not text.
+fn write_start(value: &[u8], out: &mut String) {
     // A label has 240 bytes, which the value shares with the key.
     const MAX_TEXT: usize = 60;
     const MAX_BINARY: usize = 15;
 
-    let value = json_payload(value);
-    if value.is_empty() {
-        return;
-    }
-    out.push_str(": ");
     let start;
     if printable_prefix(value).is_some() {
         start = truncate_utf8(value, MAX_TEXT);
@@ -303,15 +334,6 @@ fn write_value_start(value: &[u8], out: &mut String) {
     if start.len() < value.len() {
         out.push_str("...");
     }
-}
-
-/// The bytes as a string. Returns `None` unless they are printable UTF-8.
-pub fn as_printable_text(bytes: &[u8]) -> Option<&str> {
-    std::str::from_utf8(bytes).ok().filter(|text| is_printable(text))
-}
-
-fn is_printable(text: &str) -> bool {
-    text.chars().all(|c| !c.is_control() || matches!(c, '\n' | '\r' | '\t'))
 }
 
 /// Up to 100 bytes as a string. Returns `None` if they are empty or not printable UTF-8.
@@ -333,7 +355,7 @@ pub fn printable_prefix(bytes: &[u8]) -> Option<&str> {
 
 /// Writes a message of magic 0 or 1: `Record Set: offset 7, key "k1", 2 bytes: v1`. If it wraps compressed messages: `Record
 /// Set: offsets 5 to 7, 3 records, gzip, 1234 bytes uncompressed`.
-fn write_legacy_message(set: RecordSet, out: &mut String) {
+fn write_legacy_message(set: RecordSet, decode: PayloadDecoder, out: &mut String) {
     out.push_str("Record Set");
     let start = out.len();
     if let Some(codec @ 1..) = set.compression() {
@@ -348,7 +370,7 @@ fn write_legacy_message(set: RecordSet, out: &mut String) {
         write_compression(codec, set.uncompressed_size(), out);
     } else {
         phrases::write_number("offset", set.record_offset(), out);
-        write_key_and_value(set.key(), set.value(), out);
+        write_key_and_value(set.key(), set.value(), decode, out);
     }
     // All parts start with a comma, but a colon follows the title.
     if out.len() > start {

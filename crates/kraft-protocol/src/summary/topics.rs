@@ -98,12 +98,30 @@ pub(crate) fn metadata_response(response: MetadataResponse, context: &SummaryCon
         Some(0) => out.push_str(", no topics"),
         _ => write_topics(response.topics(), TopicView::name_and_id, context.names, out),
     }
+    let partitions = response.topics().flat_map(|topic| topic.partitions());
+    if let count @ 1.. = partitions.filter(|partition| partition.is_under_replicated()).count() {
+        out.push_str(", ");
+        phrases::write_count(
+            count as u64,
+            "under-replicated partition",
+            "under-replicated partitions",
+            out,
+        );
+    }
     match phrases::array_length(response.brokers()) {
         0 => out.push_str(", no brokers"),
         1 => out.push_str(", broker "),
         _ => out.push_str(", brokers "),
     }
     write_brokers(response.brokers(), out);
+}
+
+impl metadata_response::Partition<'_> {
+    /// Whether the ISR has fewer members than the partition has replicas, which is normal during a reassignment.
+    pub fn is_under_replicated(self) -> bool {
+        let sizes = self.isr_nodes().declared_len().zip(self.replica_nodes().declared_len());
+        sizes.is_some_and(|(isr, replicas)| isr < replicas)
+    }
 }
 
 /// Writes the first brokers of a Metadata response: `1 (kafka-1:9092), 2 (kafka-2:9092)`.

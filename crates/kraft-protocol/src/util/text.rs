@@ -127,6 +127,16 @@ impl<const LENGTH: usize> Display for AsciiText<LENGTH> {
     }
 }
 
+/// The bytes as a string. Returns `None` unless they are printable UTF-8.
+pub fn as_printable_text(bytes: &[u8]) -> Option<&str> {
+    std::str::from_utf8(bytes).ok().filter(|text| is_printable(text))
+}
+
+/// Whether a text has no control characters but line breaks and tabs.
+pub(crate) fn is_printable(text: &str) -> bool {
+    text.chars().all(|c| !c.is_control() || matches!(c, '\n' | '\r' | '\t'))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

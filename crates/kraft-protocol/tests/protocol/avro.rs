@@ -2,20 +2,20 @@
 
 use std::fs;
 
-use kraft_protocol::decode::avro::{AvroDecoder, AvroPath, MAX_PATH_LEN};
+use kraft_protocol::decode::datum::{DatumDecoder, DatumPath, MAX_PATH_LEN};
 use kraft_testing::avro::{bytes, long, prefixed, record};
 use kraft_testing::files::empty_folder;
 use serde_json::{Value as Json, json};
 
 /// A decoder whose schemas have the ids 1, 2 and so on.
-fn decoder(schemas: &[Json]) -> AvroDecoder {
+fn decoder(schemas: &[Json]) -> DatumDecoder {
     let texts: Vec<String> = schemas.iter().map(Json::to_string).collect();
-    AvroDecoder::with_schemas((1..).zip(texts.iter().map(String::as_bytes)))
+    DatumDecoder::with_schemas((1..).zip(texts.iter().map(String::as_bytes)))
 }
 
 /// Decodes a datum with schema `id`. The error is the text of the problem.
-fn decode_with(decoder: &mut AvroDecoder, id: u32, datum: &[u8]) -> Result<Json, String> {
-    match decoder.decode(&prefixed(id, datum)) {
+fn decode_with(decoder: &mut DatumDecoder, id: u32, datum: &[u8]) -> Result<Json, String> {
+    match decoder.decode(&prefixed(id, datum), None) {
         Ok(Some(datum)) => Ok(datum.to_json()),
         Ok(None) => Err("not Avro".to_owned()),
         Err(problem) => Err(problem.to_string()),
@@ -38,10 +38,10 @@ fn paths(schema: Json, datum: &[u8]) -> Vec<String> {
     let mut decoder = decoder(&[schema]);
     let payload = prefixed(1, datum);
     let datum = decoder
-        .decode(&payload)
+        .decode(&payload, None)
         .expect("the datum is valid")
         .expect("it is Avro");
-    let mut path = AvroPath::default();
+    let mut path = DatumPath::default();
     let mut texts = Vec::new();
     for field in datum.fields() {
         let mut text = String::new();
@@ -335,7 +335,7 @@ fn other_formats_get_no_note() {
         prefixed(9, br#"{"id":1}"#),
     ];
     for other in others {
-        assert!(matches!(decoder.decode(&other), Ok(None)), "{other:?}");
+        assert!(matches!(decoder.decode(&other, None), Ok(None)), "{other:?}");
     }
     assert_eq!(
         decode_with(&mut decoder, 1, &bytes("k1")),
@@ -359,7 +359,7 @@ fn files_that_cannot_be_used_do_not_affect_the_others() {
         fs::write(folder.join(name), text).expect("the file can be written");
     }
 
-    let mut decoder = AvroDecoder::new(&folder);
+    let mut decoder = DatumDecoder::new(&folder);
     assert_eq!(
         decode_with(&mut decoder, 5, &bytes("Ulm")),
         Ok(json!({"to": {"city": "Ulm"}}))
@@ -370,9 +370,9 @@ fn files_that_cannot_be_used_do_not_affect_the_others() {
     );
     assert_problem(decode_with(&mut decoder, 3, &[1]), "larger than 4 MiB");
     assert_problem(decode_with(&mut decoder, 4, &[1]), "not a regular file");
-    assert_problem(decode_with(&mut decoder, 6, &[1]), "has no 6.avsc");
+    assert_problem(decode_with(&mut decoder, 6, &[1]), "has neither 6.avsc nor 6.proto");
     assert_problem(
-        decode_with(&mut AvroDecoder::new(&folder.join("typo")), 1, &[1]),
+        decode_with(&mut DatumDecoder::new(&folder.join("typo")), 1, &[1]),
         "typo does not exist",
     );
 }
@@ -407,7 +407,7 @@ fn deep_schemas_and_values_do_not_overflow_the_stack() {
     assert_problem(decode(&[record("R", &[("r", json!("R"))])], &[]), "nested too deeply");
 
     let deep_schema = r#"{"type":"array","items":"#.repeat(100_000);
-    let mut decoder = AvroDecoder::with_schemas([(1, deep_schema.as_bytes())]);
+    let mut decoder = DatumDecoder::with_schemas([(1, deep_schema.as_bytes())]);
     assert_problem(decode_with(&mut decoder, 1, &[0]), "recursion limit exceeded");
 }
 
@@ -436,10 +436,10 @@ fn decoding_does_not_allocate_for_each_field() {
     let mut text = String::new();
     let mut write_all_fields = || {
         let datum = decoder
-            .decode(&payload)
+            .decode(&payload, None)
             .expect("the datum is valid")
             .expect("it is Avro");
-        let mut path = AvroPath::default();
+        let mut path = DatumPath::default();
         for field in datum.fields() {
             text.clear();
             path.write_next(&field, &mut text);

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use data_encoding::HEXLOWER;
-use kraft_protocol::decode::avro::AvroDecoder;
+use kraft_protocol::decode::datum::DatumDecoder;
 use kraft_testing::avro::prefixed;
 use kraft_testing::avro_generator::sample;
 use kraft_testing::fuzz;
@@ -24,9 +24,11 @@ fn generated_values_are_read_as_a_library_reads_them() {
 
         for files in [std::slice::from_ref(&sample.schema), &sample.files] {
             let texts: Vec<String> = files.iter().map(Json::to_string).collect();
-            let mut decoder = AvroDecoder::with_schemas((1..).zip(texts.iter().map(String::as_bytes)));
+            let mut decoder = DatumDecoder::with_schemas((1..).zip(texts.iter().map(String::as_bytes)));
             let payload = prefixed(files.len() as u32, &sample.datum);
-            let decoded = decoder.decode(&payload).map(|datum| datum.map(|datum| datum.to_json()));
+            let decoded = decoder
+                .decode(&payload, None)
+                .map(|datum| datum.map(|datum| datum.to_json()));
             assert_eq!(decoded, Ok(Some(expected.clone())), "{texts:?} {:?}", sample.datum);
         }
         split_samples += usize::from(sample.files.len() > 1);

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 use kraft_protocol::schema::values::ValueNames;
-use kraft_protocol::schema::{FILTERS, FilterType};
+use kraft_protocol::schema::{FILTERS, FilterType, generated};
 
 #[test]
 fn every_name_keeps_its_type() {
@@ -92,7 +92,9 @@ fn no_plain_name_misses_a_nested_field_with_its_name_and_type() {
     let names = names();
     for (name, filter_type) in &names {
         let (prefix, word) = name.rsplit_once('.').expect("each name begins with the protocol");
-        if prefix != "kraft" && !OF_MESSAGE_OR_RECORD.contains(&word) {
+        let is_found_by_alias = generated::aliases()
+            .any(|(alias, original)| alias.name() == format!("kraft.{word}") && original.name() == name.as_str());
+        if prefix != "kraft" && !OF_MESSAGE_OR_RECORD.contains(&word) && !is_found_by_alias {
             assert_ne!(names.get(&format!("kraft.{word}")), Some(filter_type), "{name}");
         }
     }

@@ -5,6 +5,7 @@ mod avro_oracle;
 mod decode;
 mod definitions;
 mod filter_names;
+mod protobuf;
 mod redact;
 mod specification;
 mod summary;

@@ -130,6 +130,7 @@ impl Row for TopicRow {
             let (layout, seen_at) = row.layout.as_deref()?;
             (state.now - *seen_at <= METADATA_AGE).then_some(layout.offline.into())
         }),
+        integer("Under-replicated", |row, _| Some(row.layout()?.under_replicated.into())),
         timestamp("Last metadata", |row| row.layout.as_deref().map(|(_, time)| *time)),
         problem(),
         text("Filter", TopicRow::write_filter),

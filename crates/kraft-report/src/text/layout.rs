@@ -1,7 +1,8 @@
-//! The one layout of tables as text: a heading, and a line for each row. Names are never cut.
+//! The one layout of tables as text: a heading, and a line for each row. Names are only cut on a terminal.
 
 use anstyle::AnsiColor::{Red, Yellow};
 use kraft_diagnosis::Status;
+use kraft_protocol::util::text::truncate_utf8;
 
 use super::lines::{FAINT, Lines, NORMAL, sanitize, width_of};
 use crate::cell::{Cell, Cells, ColumnType};
@@ -16,7 +17,11 @@ pub(super) const TABLE_WIDTH: usize = 120;
 /// `ID@ADDRESS`, the limit applies to each part separately.
 const MAX_NAME_WIDTH: usize = 60;
 
+/// The width to which a name may be shortened.
+const MIN_NAME_WIDTH: usize = 24;
+
 const COLUMN_GAP: &str = "  ";
+const ELLIPSIS: &str = "...";
 const UNKNOWN: &str = "-";
 
 /// The columns of many words, which take the rest of the line.
@@ -26,7 +31,7 @@ const OPEN_ENDED: [&str; 2] = ["Assignment", "Message"];
 const MIN_OPEN_WIDTH: usize = 20;
 
 /// The columns that count rare events. They are left out if they are 0 or "no" in all rows.
-const RARE: [&str; 8] = [
+const RARE: [&str; 9] = [
     "Transactional",
     "Errors",
     "Got error",
@@ -34,6 +39,7 @@ const RARE: [&str; 8] = [
     "Skipped",
     "Aborted",
     "Offline",
+    "Under-replicated",
     "Votes requested",
 ];
 
@@ -76,6 +82,10 @@ impl<'a> TextTable<'a> {
             if column.is_empty() && (!is_main || [STATUS_COLUMN, "Cluster"].contains(&name)) {
                 continue;
             }
+            // This time says how old the next column is, which therefore is never shown without it.
+            if name == "Last metadata" && TextColumn::new("Under-replicated", section, rows, all_rows).is_empty() {
+                continue;
+            }
             let is_shortened = OPEN_ENDED.contains(&name) && column.shorten_to(room.max(MIN_OPEN_WIDTH));
             let is_wanted = width.is_none() || !excerpt.verbose.contains(&name);
             let is_shown = is_main || (is_wanted && table.dropped.is_empty() && column.width <= room);
@@ -88,6 +98,30 @@ impl<'a> TextTable<'a> {
             }
         }
         table
+    }
+
+    /// Shortens the longest names in the middle until the lines fit into `width` columns, as far as they stay recognizable.
+    pub(super) fn shorten_names(&mut self, width: usize) {
+        for column in &mut self.columns {
+            column.width = column.texts.iter().map(|text| width_of(text)).max().unwrap_or(0);
+        }
+        let total: usize = self.columns.iter().map(|column| column.width + COLUMN_GAP.len()).sum();
+        let mut of_names = Vec::from_iter(self.columns.iter_mut().filter(|column| column.has_names()));
+        for _ in width + COLUMN_GAP.len()..total {
+            match of_names.iter_mut().max_by_key(|column| column.width) {
+                Some(widest) if widest.width > MIN_NAME_WIDTH => widest.width -= 1,
+                _ => break,
+            }
+        }
+        for column in of_names {
+            for text in column.texts.iter_mut().filter(|text| width_of(text) > column.width) {
+                // The names of one application differ at the end.
+                let kept = (column.width - ELLIPSIS.len()) / 2;
+                let start = truncate_utf8(text.as_bytes(), kept).len();
+                let end = truncate_utf8(text.as_bytes(), text.len() - kept).len();
+                text.replace_range(start..end, ELLIPSIS);
+            }
+        }
     }
 
     /// Adds the heading and the rows, each after `margin`. Text is aligned left, and numbers are aligned right.
@@ -116,15 +150,21 @@ impl TextColumn {
             };
             texts.push(sanitize(if text.is_empty() { UNKNOWN } else { &text }));
         }
-        let aligned = texts
-            .iter()
-            .filter(|text| text.splitn(2, '@').all(|name| width_of(name) <= MAX_NAME_WIDTH));
+        let room_for = |text: &String| {
+            let is_aligned = text.splitn(2, '@').all(|name| width_of(name) <= MAX_NAME_WIDTH);
+            if is_aligned { width_of(text) } else { MIN_NAME_WIDTH }
+        };
         TextColumn {
             name,
             is_text: column_type.is_text(),
-            width: aligned.map(|text| width_of(text)).max().unwrap_or(0),
+            width: texts.iter().map(room_for).max().unwrap_or(0),
             texts,
         }
+    }
+
+    /// Whether each cell is a single name, and not a number or words.
+    fn has_names(&self) -> bool {
+        self.is_text && self.texts[1..].iter().all(|text| !text.contains(' '))
     }
 
     fn is_empty(&self) -> bool {
@@ -136,7 +176,6 @@ impl TextColumn {
 
     /// Replaces the words that exceed `width` with three dots. Returns whether there were any.
     fn shorten_to(&mut self, width: usize) -> bool {
-        const ELLIPSIS: &str = "...";
         self.width = self.width.clamp(MIN_OPEN_WIDTH, width);
         let mut is_shortened = false;
         for text in self.texts.iter_mut().filter(|text| width_of(text) > width) {

@@ -107,6 +107,11 @@ impl Lines {
         }
     }
 
+    /// Whether the lines go to a screen, and not to a pipe, a file or a window of Wireshark.
+    pub(super) const fn is_for_terminal(&self) -> bool {
+        self.style.height.is_some()
+    }
+
     /// The number of lines.
     pub(crate) fn count(&self) -> usize {
         self.blocks.iter().map(|block| block.wrapped(block.width).len()).sum()

@@ -416,7 +416,7 @@ impl<'a> ReportWriter<'a> {
     fn add_entries(&mut self, list: EntryList) {
         let mut entries = Vec::from_iter(0..list.entries.len());
         entries.retain(|index| !self.is_selected(&list.entries[*index]));
-        let limit = if self.style.height.is_some() {
+        let limit = if self.lines.is_for_terminal() {
             MAX_ENTRIES_ON_SCREEN
         } else {
             MAX_ENTRIES_SHOWN
@@ -512,8 +512,11 @@ impl<'a> ReportWriter<'a> {
             lines.blank_line();
             lines.line(BOLD, layout.title);
             let width = self.overview_width().saturating_sub(INDENT.len());
-            TextTable::new(layout, &section.rows, self.report.rows_of(layout.name), Some(width))
-                .add_to(INDENT, &mut lines);
+            let mut table = TextTable::new(layout, &section.rows, self.report.rows_of(layout.name), Some(width));
+            if self.lines.is_for_terminal() {
+                table.shorten_names(width);
+            }
+            table.add_to(INDENT, &mut lines);
             if section.omitted > 0 {
                 let rows = pluralize(section.omitted, "more row");
                 let place = self.place_of_table(section.layout.table, layout.title);

@@ -111,7 +111,10 @@ impl Report {
         self.add_title(section.name, title, rows.is_empty(), lines);
         if !rows.is_empty() {
             let sorted = Excerpt::of(section.name).sorted(rows);
-            let table = TextTable::new(section, &sorted, rows, width);
+            let mut table = TextTable::new(section, &sorted, rows, width);
+            if let (Some(width), true) = (width, lines.is_for_terminal()) {
+                table.shorten_names(width);
+            }
             table.add_to("", lines);
             let mut notes = Lines::new(Style { width, ..Style::PLAIN });
             if ["topics", "produced", "consumed"].contains(&section.name) {

@@ -205,6 +205,8 @@ pub struct TopicLayout {
     pub leaders: Option<SmallVec<[i32; 4]>>,
     /// The number of partitions without a leader.
     pub offline: u32,
+    /// The number of partitions whose ISR lacks a replica.
+    pub under_replicated: u32,
 }
 
 /// The topics with partitions in a Metadata response.
@@ -220,6 +222,7 @@ pub(crate) fn topic_layouts(response: MetadataResponse, names: &NameTable) -> Ve
             replicas: 0,
             leaders: Some(SmallVec::new()),
             offline: 0,
+            under_replicated: 0,
         };
         for partition in topic.partitions() {
             layout.add_partition(partition);
@@ -235,6 +238,7 @@ impl TopicLayout {
 
         let replicas = partition.replica_nodes().declared_len().unwrap_or(0);
         self.partitions += 1;
+        self.under_replicated += u32::from(partition.is_under_replicated());
         self.replicas = self.replicas.max(replicas);
         let Some(leader @ 0..) = partition.leader_id() else {
             self.offline += 1;

@@ -106,7 +106,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s h -l he
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s t -l topic -d 'Print only the records of this topic, given by name or by id; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l direction -d 'Print only the records that are produced, or only those that are fetched' -r -f -a "produce\t'From producers to brokers'
 fetch\t'From brokers to consumers'"
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schemas -d 'Decode Avro keys and values with the schemas in this folder' -r -f -a "(__fish_complete_directories)"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schemas -d 'Decode Avro and Protobuf with the schemas in this folder' -r -f -a "(__fish_complete_directories)"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l client -d 'Limit the output to this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
@@ -114,10 +114,12 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l topic-
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l api -d 'Print only the messages of this API, given by name or by API key; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -s t -l topic -d 'Print only the messages that mention this topic, given by name or by id; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l group -d 'Print only the messages that name this group, and their responses; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l client -d 'Limit the output to this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l list -d 'Print a readable line for each message instead of JSON'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l client -d 'Limit the output to this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r

@@ -1,52 +1,14 @@
-//! Reads the binary encoding of one datum onto a tape: a flat list of its values, in depth-first order.
+//! Reads the binary encoding of one Avro datum onto a tape.
 
 use std::sync::Arc;
 
-use super::problem::{AvroCause, DatumDefect};
-use super::types::{AvroRecordField, AvroType, AvroTypeId, TypeTable};
-use crate::bytes::{ByteRange, ByteReader, Fault, StopReason};
+use super::problem::{DatumCause, DatumDefect};
+use super::tape::{DatumContent, DatumEvent, DatumSlot, MAX_DEPTH, bytes_in, max_values};
+use super::types::{DatumType, DatumTypeId, RecordMember, TypeTable};
+use crate::bytes::{ByteRange, ByteReader};
 
-/// The maximum number of records, arrays and maps around a value. Many parsers of JSON accept 128 levels.
-pub(super) const MAX_DEPTH: u8 = 100;
 /// The maximum number of names in one datum that have several definitions.
 const MAX_CHOICES: usize = 32;
-
-/// The maximum number of values in a datum of `len` bytes. Nulls and records take no bytes, so the length alone is no
-/// bound.
-pub fn max_values(len: usize) -> usize {
-    len.saturating_mul(8).saturating_add(256).min(250_000)
-}
-
-/// The position of a value in its parent.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum AvroSlot {
-    Root,
-    Field { record: AvroTypeId, index: u32 },
-    Element { index: u32 },
-    Entry { key: ByteRange },
-}
-
-/// The data of a value, which its type gives a meaning.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum AvroContent {
-    Nothing,
-    /// A boolean, an integer, the index of a symbol, or the number of elements.
-    Number(i64),
-    /// Bytes without their length prefix.
-    Bytes(ByteRange),
-}
-
-/// One value on a tape.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct AvroEvent {
-    pub(super) slot: AvroSlot,
-    /// The type, which is neither a union nor a reference.
-    pub(super) type_id: AvroTypeId,
-    pub(super) depth: u8,
-    /// All bytes of the value, including its key in a map and its index in a union.
-    pub(super) range: ByteRange,
-    pub(super) content: AvroContent,
-}
 
 /// The definition that is assumed for a name that has several.
 #[derive(Clone, Copy, Debug)]
@@ -61,51 +23,51 @@ pub(super) struct VersionChoice {
 /// are resolved by `choices`, to which the names that are missing there are appended.
 pub(super) fn read_datum(
     table: &TypeTable,
-    root: AvroTypeId,
+    root: DatumTypeId,
     bytes: &[u8],
     choices: &mut Vec<VersionChoice>,
-    tape: &mut Vec<AvroEvent>,
-) -> Result<(), AvroCause> {
+    tape: &mut Vec<DatumEvent>,
+) -> Result<(), DatumCause> {
     tape.clear();
-    let mut reader = DatumReader {
+    let mut reader = AvroReader {
         table,
         input: ByteReader::from_slice(bytes),
         max_values: max_values(bytes.len()),
         choices,
         tape,
     };
-    reader.read_value(root, AvroSlot::Root, 0, 0)?;
+    reader.read_value(root, DatumSlot::Root, 0, 0)?;
     if reader.input.remaining() > 0 {
         return Err(DatumDefect::TrailingBytes.into());
     }
     Ok(())
 }
 
-struct DatumReader<'a> {
+struct AvroReader<'a> {
     table: &'a TypeTable,
     input: ByteReader<'a>,
     max_values: usize,
     choices: &'a mut Vec<VersionChoice>,
-    tape: &'a mut Vec<AvroEvent>,
+    tape: &'a mut Vec<DatumEvent>,
 }
 
-impl DatumReader<'_> {
+impl AvroReader<'_> {
     /// Appends a value and all values inside it. Its range begins at the offset `start`.
-    fn read_value(&mut self, declared: AvroTypeId, slot: AvroSlot, start: u32, depth: u8) -> Result<(), AvroCause> {
+    fn read_value(&mut self, declared: DatumTypeId, slot: DatumSlot, start: u32, depth: u8) -> Result<(), DatumCause> {
         if depth > MAX_DEPTH {
-            return Err(AvroCause::TooDeep);
+            return Err(DatumCause::TooDeep);
         }
         if self.tape.len() >= self.max_values {
-            return Err(AvroCause::TooManyValues);
+            return Err(DatumCause::TooManyValues);
         }
         let type_id = self.read_actual_type(declared)?;
         let position = self.tape.len();
-        self.tape.push(AvroEvent {
+        self.tape.push(DatumEvent {
             slot,
             type_id,
             depth,
             range: ByteRange { at: start, len: 0 },
-            content: AvroContent::Nothing,
+            content: DatumContent::Nothing,
         });
 
         let content = self.read_content(type_id, depth)?;
@@ -116,26 +78,26 @@ impl DatumReader<'_> {
     }
 
     /// Selects the branch of a union, and resolves a name.
-    fn read_actual_type(&mut self, declared: AvroTypeId) -> Result<AvroTypeId, AvroCause> {
+    fn read_actual_type(&mut self, declared: DatumTypeId) -> Result<DatumTypeId, DatumCause> {
         let table = self.table;
         let mut type_id = declared;
-        if let AvroType::Union(branches) = &table[type_id] {
+        if let DatumType::Union(branches) = &table[type_id] {
             type_id = branches[self.read_index(branches.len(), DatumDefect::UnknownBranch)?];
         }
         match table[type_id] {
-            AvroType::Reference(index) => self.resolve(index),
+            DatumType::Reference(index) => self.resolve(index),
             _ => Ok(type_id),
         }
     }
 
-    fn resolve(&mut self, index: usize) -> Result<AvroTypeId, AvroCause> {
+    fn resolve(&mut self, index: usize) -> Result<DatumTypeId, DatumCause> {
         let reference = &self.table.references[index];
         if let Some(type_id) = reference.local {
             return Ok(type_id);
         }
         let candidates = self.table.candidates(reference);
         match candidates {
-            [] => return Err(AvroCause::UndefinedName(Arc::clone(&reference.full_name))),
+            [] => return Err(DatumCause::UndefinedName(Arc::clone(&reference.full_name))),
             [only] => return Ok(only.type_id),
             _ => {}
         }
@@ -144,7 +106,7 @@ impl DatumReader<'_> {
             return Ok(candidates[choice.candidate].type_id);
         }
         if self.choices.len() == MAX_CHOICES {
-            return Err(AvroCause::AmbiguousName(Arc::clone(&reference.full_name)));
+            return Err(DatumCause::AmbiguousName(Arc::clone(&reference.full_name)));
         }
         let newest = candidates.len() - 1;
         self.choices.push(VersionChoice {
@@ -154,49 +116,45 @@ impl DatumReader<'_> {
         Ok(candidates[newest].type_id)
     }
 
-    fn read_content(&mut self, type_id: AvroTypeId, depth: u8) -> Result<AvroContent, AvroCause> {
+    fn read_content(&mut self, type_id: DatumTypeId, depth: u8) -> Result<DatumContent, DatumCause> {
         let table = self.table;
         let content = match &table[type_id] {
-            AvroType::Null => AvroContent::Nothing,
-            AvroType::Boolean => AvroContent::Number(self.read_boolean()?),
-            AvroType::Int(_) => AvroContent::Number(self.read_int()?),
-            AvroType::Long(_) => AvroContent::Number(self.read_long()?),
-            AvroType::Float => AvroContent::Bytes(self.read_fixed(4)?),
-            AvroType::Double => AvroContent::Bytes(self.read_fixed(8)?),
-            AvroType::Bytes(_) => AvroContent::Bytes(self.read_bytes()?),
-            AvroType::String => AvroContent::Bytes(self.read_string()?),
-            AvroType::Fixed { size, .. } => AvroContent::Bytes(self.read_fixed(u64::from(*size))?),
-            AvroType::Enum { symbols, .. } => {
-                AvroContent::Number(self.read_index(symbols.len(), DatumDefect::UnknownSymbol)? as i64)
+            DatumType::Null => DatumContent::Nothing,
+            DatumType::Boolean => DatumContent::Number(self.read_boolean()?),
+            DatumType::Int(_) => DatumContent::Number(self.read_int()?),
+            DatumType::Long(_) | DatumType::Unsigned => DatumContent::Number(self.read_long()?),
+            DatumType::Float => DatumContent::Bytes(self.read_fixed(4)?),
+            DatumType::Double => DatumContent::Bytes(self.read_fixed(8)?),
+            DatumType::Bytes(_) => DatumContent::Bytes(self.read_bytes()?),
+            DatumType::String => DatumContent::Bytes(self.read_string()?),
+            DatumType::Fixed { size, .. } => DatumContent::Bytes(self.read_fixed(u64::from(*size))?),
+            DatumType::Enum { symbols, .. } => {
+                DatumContent::Number(self.read_index(symbols.len(), DatumDefect::UnknownSymbol)? as i64)
             }
-            AvroType::Record { fields, .. } => {
+            DatumType::Record { fields, .. } => {
                 self.read_fields(type_id, fields, depth + 1)?;
-                AvroContent::Nothing
+                DatumContent::Nothing
             }
-            AvroType::Array(items) => AvroContent::Number(self.read_blocks(*items, false, depth + 1)?),
-            AvroType::Map(values) => AvroContent::Number(self.read_blocks(*values, true, depth + 1)?),
-            AvroType::Union(_) | AvroType::Reference(_) => unreachable!("neither a branch nor a named type is a union"),
+            DatumType::Array(items) => DatumContent::Number(self.read_blocks(*items, false, depth + 1)?),
+            DatumType::Map(values) => DatumContent::Number(self.read_blocks(*values, true, depth + 1)?),
+            DatumType::Union(_) | DatumType::Reference(_) => {
+                unreachable!("neither a branch nor a named type is a union")
+            }
         };
         Ok(content)
     }
 
-    fn read_fields(&mut self, record: AvroTypeId, fields: &[AvroRecordField], depth: u8) -> Result<(), AvroCause> {
+    fn read_fields(&mut self, record: DatumTypeId, fields: &[RecordMember], depth: u8) -> Result<(), DatumCause> {
         for (index, field) in (0..).zip(fields) {
-            let slot = AvroSlot::Field { record, index };
-            match self.read_value(field.type_id, slot, self.input.pos(), depth) {
-                Ok(()) => {}
-                Err(AvroCause::Mismatch { defect, field: None }) => {
-                    let field = Some(Arc::clone(&field.name));
-                    return Err(AvroCause::Mismatch { defect, field });
-                }
-                Err(cause) => return Err(cause),
-            }
+            let slot = DatumSlot::Field { record, index };
+            let result = self.read_value(field.type_id, slot, self.input.pos(), depth);
+            result.map_err(|cause| cause.in_field(&field.name))?;
         }
         Ok(())
     }
 
     /// Reads the elements of an array or the entries of a map, and returns their number.
-    fn read_blocks(&mut self, element: AvroTypeId, has_keys: bool, depth: u8) -> Result<i64, AvroCause> {
+    fn read_blocks(&mut self, element: DatumTypeId, has_keys: bool, depth: u8) -> Result<i64, DatumCause> {
         let mut index = 0;
         loop {
             let count = self.read_long()?;
@@ -210,11 +168,11 @@ impl DatumReader<'_> {
             for _ in 0..count.unsigned_abs() {
                 let start = self.input.pos();
                 let slot = if has_keys {
-                    AvroSlot::Entry {
+                    DatumSlot::Entry {
                         key: self.read_string()?,
                     }
                 } else {
-                    AvroSlot::Element { index }
+                    DatumSlot::Element { index }
                 };
                 self.read_value(element, slot, start, depth)?;
                 index += 1;
@@ -234,10 +192,7 @@ impl DatumReader<'_> {
     }
 
     fn read_long(&mut self) -> Result<i64, DatumDefect> {
-        self.input.varlong().map_err(|reason| match reason {
-            StopReason::Fault(Fault::VarlongTooLong) => DatumDefect::NumberTooLarge,
-            _ => DatumDefect::Truncated,
-        })
+        self.input.varlong().map_err(DatumDefect::of_varlong)
     }
 
     fn read_int(&mut self) -> Result<i64, DatumDefect> {
@@ -274,9 +229,4 @@ impl DatumReader<'_> {
         }
         Ok(range)
     }
-}
-
-/// The bytes of a range on the tape of `datum`.
-pub(super) fn bytes_in(datum: &[u8], range: ByteRange) -> &[u8] {
-    &datum[range.at as usize..][..range.len as usize]
 }

@@ -1,10 +1,10 @@
-//! Decodes the keys and values of exported records that are Avro, and counts those that cannot be decoded.
+//! Decodes the keys and values of exported records that are Avro or Protobuf, and counts those that cannot be decoded.
 
 use std::io;
 use std::path::Path;
 
 use hashlink::LinkedHashMap;
-use kraft_protocol::decode::avro::{AvroDatum, AvroDecoder, AvroProblem};
+use kraft_protocol::decode::datum::{Datum, DatumDecoder, DatumProblem};
 use kraft_protocol::decode::schema_registry::is_internal_topic;
 use kraft_protocol::object_tree::Value;
 use kraft_report::NotRead;
@@ -18,38 +18,38 @@ use crate::escape::write_json_line;
 /// The maximum number of causes that are listed. Binary data of another format can have a new schema id in each record.
 const MAX_CAUSES: usize = 20;
 
-/// The part of an export that decodes Avro. Each count has the frame of its first key or value.
+/// The part of an export that decodes with schemas. Each count has the frame of its first key or value.
 #[derive(Debug)]
-pub(super) struct AvroExport {
-    decoder: AvroDecoder,
+pub(super) struct DatumExport {
+    decoder: DatumDecoder,
     /// The keys and values that are not decoded, by their causes in the order of first occurrence.
-    problems: LinkedHashMap<AvroProblem, Option<(u64, u32)>>,
+    problems: LinkedHashMap<DatumProblem, Option<(u64, u32)>>,
     /// The keys and values whose causes are not listed.
     others: Option<(u64, u32)>,
 }
 
-impl AvroExport {
+impl DatumExport {
     /// Creates an export for the schemas in a folder.
-    pub(super) fn new(folder: &Path) -> AvroExport {
-        AvroExport {
-            decoder: AvroDecoder::new(folder),
+    pub(super) fn new(folder: &Path) -> DatumExport {
+        DatumExport {
+            decoder: DatumDecoder::new(folder),
             problems: LinkedHashMap::new(),
             others: None,
         }
     }
 
-    /// Fills in `key_decoded` and `payload_decoded`, as far as they are Avro.
+    /// Fills in `key_decoded` and `payload_decoded`, as far as a schema fits.
     pub(super) fn add_decoded(&mut self, record: &mut Record) {
-        if may_be_avro(record) {
-            record.key_decoded = self.decode(&record.key, record.frame).map(AvroDatum::to_json);
-            record.payload_decoded = self.decode(&record.payload, record.frame).map(AvroDatum::to_json);
+        if may_have_schema(record) {
+            record.key_decoded = self.decode(record, true).map(Datum::to_json);
+            record.payload_decoded = self.decode(record, false).map(Datum::to_json);
         }
     }
 
     /// Writes the line that a record would have after [`add_decoded`](Self::add_decoded) and [`Record::decode_json`], without
-    /// building the trees of Avro.
+    /// building their trees.
     pub(super) fn write_json(&mut self, record: &Record, mut out: &mut dyn io::Write) -> io::Result<()> {
-        if !may_be_avro(record) {
+        if !may_have_schema(record) {
             return record.write_json(&mut out);
         }
         write_json_line(out, |serializer| self.serialize(record, serializer))
@@ -58,8 +58,8 @@ impl AvroExport {
     fn serialize<S: Serializer>(&mut self, record: &Record, serializer: S) -> Result<S::Ok, S::Error> {
         let mut object = serializer.serialize_map(None)?;
         record.serialize_kcat_keys(&mut object)?;
-        for (keys, value) in [(KEY, &record.key), (PAYLOAD, &record.payload)] {
-            if let Some(datum) = self.decode(value, record.frame) {
+        for (keys, value, is_key) in [(KEY, &record.key, true), (PAYLOAD, &record.payload, false)] {
+            if let Some(datum) = self.decode(record, is_key) {
                 object.serialize_entry(keys.decoded, &datum)?;
             } else if let Some(json) = prefixed_json(value) {
                 object.serialize_entry(keys.decoded, &json)?;
@@ -69,17 +69,24 @@ impl AvroExport {
         object.end()
     }
 
-    fn decode<'a>(&'a mut self, value: &'a Value, frame: u32) -> Option<AvroDatum<'a>> {
+    /// Decodes the key or the value of a record, or counts the reason why that fails.
+    fn decode<'a>(&'a mut self, record: &'a Record, is_key: bool) -> Option<Datum<'a>> {
+        let value = if is_key { &record.key } else { &record.payload };
         // Null and secrets have no bytes.
         let Value::Bytes(bytes) = value else { return None };
-        let problem = match self.decoder.decode(bytes) {
+        let topic = record.topic.as_ref();
+        let of_topic = topic.and_then(|topic| self.decoder.topic_schema(topic.as_bytes(), is_key));
+        let problem = match self.decoder.decode(bytes, of_topic) {
             Ok(datum) => return datum,
             Err(problem) => problem,
         };
         if self.problems.len() < MAX_CAUSES && !self.problems.contains_key(&problem) {
             self.problems.insert(problem.clone(), None);
         }
-        count_with_example(self.problems.get_mut(&problem).unwrap_or(&mut self.others), frame);
+        count_with_example(
+            self.problems.get_mut(&problem).unwrap_or(&mut self.others),
+            record.frame,
+        );
         None
     }
 
@@ -98,16 +105,16 @@ impl AvroExport {
         entries.extend(describe_undecoded(
             self.others,
             nouns,
-            "could not be decoded as Avro for other reasons",
+            "could not be decoded for other reasons",
             "Solve the problems above, or select fewer topics",
         ));
         entries
     }
 }
 
-/// Whether a record may be Avro, which the records of internal topics are not. If only the topic id is known, a
+/// Whether a record may have a schema, which those of internal topics do not. If only the topic id is known, a
 /// coordinator's record is recognized by its key being decoded already.
-fn may_be_avro(record: &Record) -> bool {
+fn may_have_schema(record: &Record) -> bool {
     let topic = record.topic.as_deref().unwrap_or_default();
     !is_internal_topic(topic.as_bytes()) && record.key_decoded.is_none()
 }

@@ -1,4 +1,4 @@
-//! Parses the JSON of a schema. Attributes that do not affect how a value is read, such as `default` and `aliases`,
+//! Parses the JSON of an Avro schema. Attributes that do not affect how a value is read, such as `default` and `aliases`,
 //! are ignored. So are the rules for the characters of names, which registries do not enforce by default.
 
 use std::sync::Arc;
@@ -7,21 +7,16 @@ use foldhash::{HashMap, HashSet};
 use serde_json::{Map, Value as Json};
 
 use super::logical::LogicalType;
-use super::types::{AvroRecordField, AvroType, AvroTypeId, NameReference, TypeTable};
-
-/// The maximum length of a name in bytes. The output repeats a name for each value.
-const MAX_NAME_LEN: usize = 256;
-/// The maximum [size](TypeTable::size) of all schemas together.
-const MAX_TABLE_SIZE: usize = 1_000_000;
+use super::types::{DatumType, DatumTypeId, MAX_NAME_LEN, MAX_TABLE_SIZE, NameReference, RecordMember, TypeTable};
 
 type JsonObject = Map<String, Json>;
 
 /// A schema whose types are in a [`TypeTable`].
 #[derive(Debug)]
 pub(super) struct ParsedSchema {
-    pub(super) root: AvroTypeId,
+    pub(super) root: DatumTypeId,
     /// The named types that the schema defines, by their full names.
-    pub(super) names: HashMap<Arc<str>, AvroTypeId>,
+    pub(super) names: HashMap<Arc<str>, DatumTypeId>,
     /// Whether the schema uses a name that it does not define.
     pub(super) needs_other_files: bool,
 }
@@ -50,14 +45,14 @@ struct SchemaParser<'t> {
     schema_id: u32,
     table: &'t mut TypeTable,
     /// The complete definitions so far.
-    names: HashMap<Arc<str>, AvroTypeId>,
+    names: HashMap<Arc<str>, DatumTypeId>,
     /// The indexes of this schema's references in the table, by their full names.
     references: HashMap<Arc<str>, usize>,
 }
 
 impl SchemaParser<'_> {
     /// Parses any type. `namespace` is that of the innermost enclosing definition, or empty.
-    fn parse_type(&mut self, json: &Json, namespace: &str) -> Result<AvroTypeId, String> {
+    fn parse_type(&mut self, json: &Json, namespace: &str) -> Result<DatumTypeId, String> {
         if self.table.size() > MAX_TABLE_SIZE {
             return Err(format!("the folder has more than {MAX_TABLE_SIZE} types and fields"));
         }
@@ -69,37 +64,37 @@ impl SchemaParser<'_> {
         }
     }
 
-    fn parse_object(&mut self, object: &JsonObject, namespace: &str) -> Result<AvroTypeId, String> {
+    fn parse_object(&mut self, object: &JsonObject, namespace: &str) -> Result<DatumTypeId, String> {
         let kind = attribute(object, "type", "an object")?;
         let Some(kind) = kind.as_str() else {
             return self.parse_type(kind, namespace);
         };
         let avro_type = match kind {
             "record" | "error" | "enum" | "fixed" => return self.parse_definition(kind, object, namespace),
-            "array" => AvroType::Array(self.parse_type(attribute(object, "items", "an array")?, namespace)?),
-            "map" => AvroType::Map(self.parse_type(attribute(object, "values", "a map")?, namespace)?),
+            "array" => DatumType::Array(self.parse_type(attribute(object, "items", "an array")?, namespace)?),
+            "map" => DatumType::Map(self.parse_type(attribute(object, "values", "a map")?, namespace)?),
             name => return self.parse_name(name, LogicalType::of(object), namespace),
         };
         Ok(self.table.intern(avro_type))
     }
 
     /// Parses the name of a primitive type, or the use of a named one.
-    fn parse_name(&mut self, name: &str, logical: Option<LogicalType>, namespace: &str) -> Result<AvroTypeId, String> {
+    fn parse_name(&mut self, name: &str, logical: Option<LogicalType>, namespace: &str) -> Result<DatumTypeId, String> {
         let primitive = match name {
-            "null" => AvroType::Null,
-            "boolean" => AvroType::Boolean,
-            "int" => AvroType::Int(logical.filter(|logical| logical.annotates_int())),
-            "long" => AvroType::Long(logical.filter(|logical| logical.annotates_long())),
-            "float" => AvroType::Float,
-            "double" => AvroType::Double,
-            "bytes" => AvroType::Bytes(logical.filter(|logical| logical.annotates_bytes())),
-            "string" => AvroType::String,
+            "null" => DatumType::Null,
+            "boolean" => DatumType::Boolean,
+            "int" => DatumType::Int(logical.filter(|logical| logical.annotates_int())),
+            "long" => DatumType::Long(logical.filter(|logical| logical.annotates_long())),
+            "float" => DatumType::Float,
+            "double" => DatumType::Double,
+            "bytes" => DatumType::Bytes(logical.filter(|logical| logical.annotates_bytes())),
+            "string" => DatumType::String,
             _ => return self.parse_reference(name, namespace),
         };
         Ok(self.table.intern(primitive))
     }
 
-    fn parse_reference(&mut self, name: &str, namespace: &str) -> Result<AvroTypeId, String> {
+    fn parse_reference(&mut self, name: &str, namespace: &str) -> Result<DatumTypeId, String> {
         let full_name = full_name(name, namespace)?;
         if let Some(type_id) = self.names.get(&full_name) {
             return Ok(*type_id);
@@ -114,23 +109,23 @@ impl SchemaParser<'_> {
                 local: None,
             });
         }
-        Ok(self.table.intern(AvroType::Reference(index)))
+        Ok(self.table.intern(DatumType::Reference(index)))
     }
 
-    fn parse_union(&mut self, branches: &[Json], namespace: &str) -> Result<AvroTypeId, String> {
+    fn parse_union(&mut self, branches: &[Json], namespace: &str) -> Result<DatumTypeId, String> {
         let mut type_ids = Vec::new();
         for branch in branches {
             let type_id = self.parse_type(branch, namespace)?;
-            if matches!(self.table[type_id], AvroType::Union(_)) {
+            if matches!(self.table[type_id], DatumType::Union(_)) {
                 return Err("a union contains another union".to_owned());
             }
             type_ids.push(type_id);
         }
-        Ok(self.table.intern(AvroType::Union(type_ids)))
+        Ok(self.table.intern(DatumType::Union(type_ids)))
     }
 
     /// Parses a record, an enum or a fixed.
-    fn parse_definition(&mut self, kind: &str, object: &JsonObject, namespace: &str) -> Result<AvroTypeId, String> {
+    fn parse_definition(&mut self, kind: &str, object: &JsonObject, namespace: &str) -> Result<DatumTypeId, String> {
         let Some(name) = object.get("name").and_then(Json::as_str) else {
             return Err(format!("a type \"{kind}\" has no \"name\""));
         };
@@ -150,7 +145,7 @@ impl SchemaParser<'_> {
         Ok(type_id)
     }
 
-    fn parse_record(&mut self, name: Arc<str>, object: &JsonObject) -> Result<AvroType, String> {
+    fn parse_record(&mut self, name: Arc<str>, object: &JsonObject) -> Result<DatumType, String> {
         let namespace = name.rsplit_once('.').map_or("", |(namespace, _)| namespace);
         let mut fields = Vec::new();
         let mut field_names = HashSet::default();
@@ -165,16 +160,16 @@ impl SchemaParser<'_> {
             let Some(field_type) = field.get("type") else {
                 return Err(format!("the field {field_name} of {name} has no \"type\""));
             };
-            fields.push(AvroRecordField {
+            fields.push(RecordMember {
                 name: field_name,
                 type_id: self.parse_type(field_type, namespace)?,
             });
         }
-        Ok(AvroType::Record { name, fields })
+        Ok(DatumType::Record { name, fields })
     }
 
     /// Resolves the references to definitions in this schema.
-    fn finish(self, root: AvroTypeId) -> ParsedSchema {
+    fn finish(self, root: DatumTypeId) -> ParsedSchema {
         let mut needs_other_files = false;
         for index in self.references.into_values() {
             let reference = &mut self.table.references[index];
@@ -190,7 +185,7 @@ impl SchemaParser<'_> {
     }
 }
 
-fn parse_enum(name: Arc<str>, object: &JsonObject) -> Result<AvroType, String> {
+fn parse_enum(name: Arc<str>, object: &JsonObject) -> Result<DatumType, String> {
     let mut symbols = Vec::new();
     for symbol in list(object, "symbols", &name)? {
         let Some(symbol) = symbol.as_str() else {
@@ -198,16 +193,16 @@ fn parse_enum(name: Arc<str>, object: &JsonObject) -> Result<AvroType, String> {
         };
         symbols.push(checked_name(symbol)?);
     }
-    Ok(AvroType::Enum { name, symbols })
+    Ok(DatumType::Enum { name, symbols })
 }
 
-fn parse_fixed(name: Arc<str>, object: &JsonObject) -> Result<AvroType, String> {
+fn parse_fixed(name: Arc<str>, object: &JsonObject) -> Result<DatumType, String> {
     let size = attribute(object, "size", &name)?.as_u64();
     let Some(size) = size.and_then(|size| u32::try_from(size).ok()) else {
         return Err(format!("the \"size\" of {name} is not a number of bytes"));
     };
     let logical = LogicalType::of(object).filter(|logical| logical.annotates_fixed(size));
-    Ok(AvroType::Fixed { name, size, logical })
+    Ok(DatumType::Fixed { name, size, logical })
 }
 
 /// A required attribute. `owner` names the object in the error.

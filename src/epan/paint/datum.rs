@@ -1,11 +1,10 @@
-//! Shows the fields of keys and values that are Avro, below their raw bytes.
+//! Shows the fields of keys and values that are Avro or Protobuf, below their raw bytes.
 
 use std::fmt::Write;
 
 use kraft_protocol::bytes::ByteRange;
-use kraft_protocol::decode::avro::{AvroDatum, AvroField, AvroName, AvroPath, AvroProblem, AvroValue};
-use kraft_protocol::decode::schema_registry::PREFIX_LEN;
-use kraft_protocol::schema::{FilterValue, generated};
+use kraft_protocol::decode::datum::{Datum, DatumField, DatumFormat, DatumName, DatumPath, DatumProblem, DatumValue};
+use kraft_protocol::schema::{FilterId, FilterValue, generated};
 use smallvec::{SmallVec, smallvec};
 
 use super::painter::{ITEMS_PER_FAULT, Painter};
@@ -18,26 +17,28 @@ const VALUES_PER_ITEM: usize = 16;
 
 impl Painter<'_> {
     /// Adds the items that are needed of a decoded key or value. `payload` is its range, including the prefix.
-    pub(super) fn add_avro_datum(&mut self, mut parent: Item, payload: ByteRange, datum: AvroDatum) {
-        let range = ByteRange {
-            at: payload.at + PREFIX_LEN,
-            len: payload.len - PREFIX_LEN,
+    pub(super) fn add_datum(&mut self, mut parent: Item, payload: ByteRange, datum: Datum) {
+        let len = datum.bytes.len() as u32;
+        let at = payload.at + payload.len - len;
+        let (of_type, of_field) = match datum.format {
+            DatumFormat::Avro => (generated::AVRO, generated::AVRO_FIELD),
+            DatumFormat::Protobuf => (generated::PROTOBUF, generated::PROTOBUF_FIELD),
         };
-        if self.packet.needs(generated::AVRO) {
+        if self.packet.needs(of_type) {
             let type_name = datum.type_name().as_bytes();
-            let item = parent.add(generated::AVRO, range, FilterValue::Text(type_name));
-            escape_label(item, generated::AVRO.title(), type_name);
-            parent = item.subtree(generated::AVRO);
+            let item = parent.add(of_type, ByteRange { at, len }, FilterValue::Text(type_name));
+            escape_label(item, of_type.title(), type_name);
+            parent = item.subtree(of_type);
             self.item_count += 1;
         }
-        if self.packet.needs(generated::AVRO_FIELD) {
-            self.add_avro_fields(parent, range.at, datum);
+        if self.packet.needs(of_field) {
+            self.add_datum_fields(parent, of_field, at, datum);
         }
     }
 
-    /// Adds an item for each value in a datum that begins at the offset `start`.
-    fn add_avro_fields(&mut self, parent: Item, start: u32, datum: AvroDatum) {
-        let mut path = AvroPath::default();
+    /// Adds an item with this `filter` for each value in a datum that begins at the offset `start`.
+    fn add_datum_fields(&mut self, parent: Item, filter: FilterId, start: u32, datum: Datum) {
+        let mut path = DatumPath::default();
         // The parent of the items at each depth.
         let mut parents: SmallVec<[Item; 16]> = smallvec![parent];
         for field in datum.fields() {
@@ -48,7 +49,7 @@ impl Painter<'_> {
             self.text.clear();
             path.write_next(&field, self.text);
             // The item of the datum stands for its outermost record, array or map.
-            if field.name == AvroName::Root && field.value.is_container() {
+            if field.name == DatumName::Root && field.value.is_container() {
                 parents.push(parent);
                 continue;
             }
@@ -58,19 +59,22 @@ impl Painter<'_> {
                 at: start + field.range.at,
                 ..field.range
             };
-            let item = parents[field.depth].add(generated::AVRO_FIELD, range, FilterValue::Text(self.text.as_bytes()));
+            let item = parents[field.depth].add(filter, range, FilterValue::Text(self.text.as_bytes()));
             self.item_count += 1;
+            if datum.format == DatumFormat::Protobuf && range.len == 0 {
+                item.generated();
+            }
             if self.packet.is_visible() {
-                item.set_label(|out| write_avro_label(&field, out));
+                item.set_label(|out| write_datum_label(&field, out));
             }
             if field.value.is_container() {
-                parents.push(item.subtree(generated::AVRO_FIELD));
+                parents.push(item.subtree(filter));
             }
         }
     }
 
     /// Adds the note that says why a key or value is not decoded.
-    pub(super) fn add_avro_problem(&mut self, parent: Item, payload: ByteRange, problem: &AvroProblem) {
+    pub(super) fn add_datum_problem(&mut self, parent: Item, payload: ByteRange, problem: &DatumProblem) {
         keep_worst([problem.expert_info()], &mut self.worst_own_expert);
         if let Some(expert) = self.needed_expert(problem.expert_info()) {
             self.item_count += ITEMS_PER_FAULT;
@@ -81,31 +85,31 @@ impl Painter<'_> {
     }
 
     /// Counts values toward the limit of the tree, so that those without an item cannot take unlimited time.
-    pub(super) fn count_avro_values(&mut self, count: usize) {
+    pub(super) fn count_datum_values(&mut self, count: usize) {
         self.item_count += (count / VALUES_PER_ITEM) as u32;
     }
 }
 
 /// Writes `name: value`. Strings are quoted, because a union can hold both `null` and `"null"`.
-fn write_avro_label(field: &AvroField, out: &mut String) {
+fn write_datum_label(field: &DatumField, out: &mut String) {
     let write_start = |text: &str, out: &mut String| write_text_start(text.as_bytes(), out);
     match field.name {
-        AvroName::Key(key) => write_start(key, out),
+        DatumName::Key(key) => write_start(key, out),
         name => {
             let _ = write!(out, "{name}");
         }
     }
     out.push_str(": ");
     match field.value {
-        AvroValue::String(text) => {
+        DatumValue::String(text) => {
             out.push('"');
             write_start(text, out);
             out.push('"');
         }
-        AvroValue::Symbol(name) | AvroValue::Record(name) => write_start(name, out),
-        AvroValue::Bytes([]) => out.push_str("(empty)"),
-        AvroValue::Bytes(bytes) => {
-            let _ = write!(out, "{}", AvroValue::Bytes(&bytes[..bytes.len().min(MAX_LABEL_LEN)]));
+        DatumValue::Symbol(name) | DatumValue::Record(name) => write_start(name, out),
+        DatumValue::Bytes([]) => out.push_str("(empty)"),
+        DatumValue::Bytes(bytes) => {
+            let _ = write!(out, "{}", DatumValue::Bytes(&bytes[..bytes.len().min(MAX_LABEL_LEN)]));
         }
         value => {
             let _ = write!(out, "{value}");

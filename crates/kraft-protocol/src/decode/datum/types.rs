@@ -7,24 +7,50 @@ use foldhash::HashMap;
 
 use super::logical::LogicalType;
 
+/// The serialization format of a key or value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum DatumFormat {
+    /// The binary encoding of Apache Avro.
+    Avro,
+    /// The wire format of Protocol Buffers.
+    Protobuf,
+}
+
+impl DatumFormat {
+    /// The extension of a file with a schema.
+    pub(super) const fn extension(self) -> &'static str {
+        match self {
+            DatumFormat::Avro => "avsc",
+            DatumFormat::Protobuf => "proto",
+        }
+    }
+}
+
+/// The maximum length of a name in bytes. The output repeats a name for each value.
+pub(super) const MAX_NAME_LEN: usize = 256;
+/// The maximum [size](TypeTable::size) of all schemas together.
+pub(super) const MAX_TABLE_SIZE: usize = 1_000_000;
+
 /// The position of a type in a [`TypeTable`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct AvroTypeId(u32);
+pub(super) struct DatumTypeId(u32);
 
 /// A type, with all that is needed to read a value. Names are full names, with their namespace.
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(super) enum AvroType {
+pub(super) enum DatumType {
     Null,
     Boolean,
     Int(Option<LogicalType>),
     Long(Option<LogicalType>),
+    /// An integer of 64 bits without a sign, which only Protobuf has.
+    Unsigned,
     Float,
     Double,
     Bytes(Option<LogicalType>),
     String,
     Record {
         name: Arc<str>,
-        fields: Vec<AvroRecordField>,
+        fields: Vec<RecordMember>,
     },
     Enum {
         name: Arc<str>,
@@ -35,40 +61,40 @@ pub(super) enum AvroType {
         size: u32,
         logical: Option<LogicalType>,
     },
-    Array(AvroTypeId),
-    Map(AvroTypeId),
-    Union(Vec<AvroTypeId>),
+    Array(DatumTypeId),
+    Map(DatumTypeId),
+    Union(Vec<DatumTypeId>),
     /// A name whose definition is not complete where it is used: the type is recursive, or is in another file. The
     /// number is an index into [`TypeTable::references`].
     Reference(usize),
 }
 
-impl AvroType {
+impl DatumType {
     /// The full name of a named type, and otherwise the name of its kind, such as `array`.
     pub(super) fn name(&self) -> &str {
         match self {
-            AvroType::Null => "null",
-            AvroType::Boolean => "boolean",
-            AvroType::Int(_) => "int",
-            AvroType::Long(_) => "long",
-            AvroType::Float => "float",
-            AvroType::Double => "double",
-            AvroType::Bytes(_) => "bytes",
-            AvroType::String => "string",
-            AvroType::Record { name, .. } | AvroType::Enum { name, .. } | AvroType::Fixed { name, .. } => name,
-            AvroType::Array(_) => "array",
-            AvroType::Map(_) => "map",
-            AvroType::Union(_) => "union",
-            AvroType::Reference(_) => "reference",
+            DatumType::Null => "null",
+            DatumType::Boolean => "boolean",
+            DatumType::Int(_) => "int",
+            DatumType::Long(_) | DatumType::Unsigned => "long",
+            DatumType::Float => "float",
+            DatumType::Double => "double",
+            DatumType::Bytes(_) => "bytes",
+            DatumType::String => "string",
+            DatumType::Record { name, .. } | DatumType::Enum { name, .. } | DatumType::Fixed { name, .. } => name,
+            DatumType::Array(_) => "array",
+            DatumType::Map(_) => "map",
+            DatumType::Union(_) => "union",
+            DatumType::Reference(_) => "reference",
         }
     }
 }
 
 /// A field in the definition of a record.
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(super) struct AvroRecordField {
+pub(super) struct RecordMember {
     pub(super) name: Arc<str>,
-    pub(super) type_id: AvroTypeId,
+    pub(super) type_id: DatumTypeId,
 }
 
 /// The use of a name in one schema.
@@ -80,22 +106,22 @@ pub(super) struct NameReference {
     /// The name as it is written. Like Avro's Java library, the parser falls back to a type without a namespace.
     pub(super) written_name: Arc<str>,
     /// The definition in the same schema, if there is one.
-    pub(super) local: Option<AvroTypeId>,
+    pub(super) local: Option<DatumTypeId>,
 }
 
 /// The definition of a name in a schema.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NameDefinition {
     pub(super) schema_id: u32,
-    pub(super) type_id: AvroTypeId,
+    pub(super) type_id: DatumTypeId,
 }
 
 /// Stores each distinct type once. So equal definitions in different files have the same id, and the many versions of
 /// a schema share most of their memory.
 #[derive(Debug, Default)]
 pub(super) struct TypeTable {
-    types: Vec<Arc<AvroType>>,
-    ids: HashMap<Arc<AvroType>, AvroTypeId>,
+    types: Vec<Arc<DatumType>>,
+    ids: HashMap<Arc<DatumType>, DatumTypeId>,
     pub(super) references: Vec<NameReference>,
     /// The distinct definitions of each name, in the order of the first schema that has them. Empty until a schema
     /// uses a name from another file.
@@ -106,20 +132,20 @@ pub(super) struct TypeTable {
 
 impl TypeTable {
     /// Returns the id of a type, which is added if it is new.
-    pub(super) fn intern(&mut self, avro_type: AvroType) -> AvroTypeId {
-        if let Some(id) = self.ids.get(&avro_type) {
+    pub(super) fn intern(&mut self, datum_type: DatumType) -> DatumTypeId {
+        if let Some(id) = self.ids.get(&datum_type) {
             return *id;
         }
-        self.size += match &avro_type {
-            AvroType::Record { fields, .. } => 1 + fields.len(),
-            AvroType::Enum { symbols, .. } => 1 + symbols.len(),
-            AvroType::Union(branches) => 1 + branches.len(),
+        self.size += match &datum_type {
+            DatumType::Record { fields, .. } => 1 + fields.len(),
+            DatumType::Enum { symbols, .. } => 1 + symbols.len(),
+            DatumType::Union(branches) => 1 + branches.len(),
             _ => 1,
         };
-        let id = AvroTypeId(self.types.len() as u32);
-        let avro_type = Arc::new(avro_type);
-        self.types.push(Arc::clone(&avro_type));
-        self.ids.insert(avro_type, id);
+        let id = DatumTypeId(self.types.len() as u32);
+        let datum_type = Arc::new(datum_type);
+        self.types.push(Arc::clone(&datum_type));
+        self.ids.insert(datum_type, id);
         id
     }
 
@@ -140,10 +166,10 @@ impl TypeTable {
     }
 }
 
-impl Index<AvroTypeId> for TypeTable {
-    type Output = AvroType;
+impl Index<DatumTypeId> for TypeTable {
+    type Output = DatumType;
 
-    fn index(&self, id: AvroTypeId) -> &AvroType {
+    fn index(&self, id: DatumTypeId) -> &DatumType {
         &self.types[id.0 as usize]
     }
 }
