@@ -9,7 +9,7 @@ use super::sys;
 /// The short options that take a value.
 const WITH_VALUE: &str = "aAbBcCdeEfFHijJkKMNoOrRsStTuUwWXyYz";
 /// The short options that read at most the columns and the fields that they name, and need no other handling.
-const PLAIN_SHORT_OPTIONS: &str = "aBcCdEfFilMnNopqQrstuwyY";
+const PLAIN_SHORT_OPTIONS: &str = "aBcCdEfFilMnNopqQrstuwy";
 /// The long options that read nothing of a packet.
 const PLAIN_LONG_OPTIONS: [&str; 4] = [
     "disable-heuristic",
@@ -32,6 +32,8 @@ pub(super) struct TsharkOptions {
     pub(super) printed_fields: Vec<String>,
     /// The filter after `-R`, which only the first pass applies.
     pub(super) read_filter: String,
+    /// The filter after `-Y`.
+    pub(super) display_filter: String,
     /// The protocols after `-O`, `-j` and `-J`, whose details are printed.
     pub(super) detailed_protocols: Vec<String>,
     /// Whether the arguments are unknown.
@@ -81,6 +83,7 @@ impl TsharkOptions {
     fn add_short_option(&mut self, letter: char, value: String) {
         match letter {
             'R' => self.read_filter = value,
+            'Y' => self.display_filter = value,
             '2' => self.has_two_passes = true,
             'T' => self.may_read_everything |= value != "fields",
             'z' => self.may_read_everything |= !is_export(&value),

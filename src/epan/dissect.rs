@@ -328,7 +328,9 @@ unsafe fn decode(packet: &mut sys::kraft_pdu, plugin: &mut Plugin) {
     if plugin.dissection.is_none() {
         return;
     }
-    warn_of_missing_fields(&pdu, packet.pass(), plugin);
+    // SAFETY: `pinfo` is that of the packet that is being dissected.
+    let last_displayed = || unsafe { sys::kraft_last_displayed_frame(packet.pinfo) };
+    warn_of_missing_fields(&pdu, packet.pass(), last_displayed, plugin);
 
     if let Some(DecodeStop {
         at,

@@ -2,10 +2,14 @@
 //!
 //! Wireshark dissects a packet again whenever it is shown, so only tshark has this problem.
 
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::sync::{Once, OnceLock};
 
 use kraft_analysis::{Dissection, Pass, Pdu, topic_ids};
 use kraft_protocol::schema::generated::{self, MARK_FIELDS};
+use kraft_protocol::schema::messages::PRODUCE_REQUEST;
+use kraft_protocol::util::Direction;
 use kraft_report::not_read::describe_analysis_off;
 use kraft_report::{describe_first_unnamed_topic, describe_never_named_topic};
 use kraft_state::State;
@@ -43,19 +47,66 @@ const LATE_FIELDS: [(&str, LateFact); 11] = [
     ("kafka.topic_name", LateFact::TopicName),
 ];
 
+/// A late field that a pass reads.
+struct ReadField {
+    name: &'static str,
+    fact: LateFact,
+    /// Whether it matters that requests lack the field. If it is only printed, that takes a request that was displayed.
+    matters: AtomicBool,
+    /// The frame of the last request that may lack the field, until a later frame has been seen; otherwise 0.
+    last_request: AtomicU32,
+}
+
+impl ReadField {
+    /// Follows the requests. Only a later frame tells whether one has passed the display filter.
+    fn on_pdu(&self, dissection: &Dissection, frame: u32, last_displayed: u32) {
+        let request = self.last_request.load(Relaxed);
+        if (1..frame).contains(&request) {
+            self.matters.fetch_or(last_displayed >= request, Relaxed);
+            self.last_request.store(0, Relaxed);
+        }
+        let is_produce = dissection.api.is_some_and(|(key, _)| key == PRODUCE_REQUEST.key);
+        if dissection.direction == Direction::Request && (is_produce || self.fact != LateFact::AssignedOffsets) {
+            self.last_request.store(frame, Relaxed);
+        }
+    }
+}
+
 /// One warning is enough, because a second pass completes all fields.
 static WARNING: Once = Once::new();
 
 /// Whether a filter, a column or `-e` reads a field in a pass. Call this while a packet is dissected.
 fn is_read(name: &str, is_first_pass: bool, options: &TsharkOptions) -> bool {
     if is_first_pass && options.has_two_passes {
-        let mut words = options
-            .read_filter
-            .split(|c: char| !c.is_ascii_alphanumeric() && c != '.' && c != '_');
-        return words.any(|word| word == name);
+        return has_field(&options.read_filter, name);
     }
     options.printed_fields.iter().any(|field| field == name)
         || HeaderField::by_name(name).is_some_and(HeaderField::is_referenced)
+}
+
+fn has_field(filter: &str, name: &str) -> bool {
+    let mut words = filter.split(|c: char| !c.is_ascii_alphanumeric() && c != '.' && c != '_');
+    words.any(|word| word == name)
+}
+
+/// The late fields that a pass reads.
+fn read_fields(is_first_pass: bool, options: &TsharkOptions, plugin: &Plugin) -> Vec<ReadField> {
+    // With two passes, an export lists the unnamed topics itself.
+    let is_exported = plugin.exports.selects_topic_by_name && !options.has_two_passes;
+    let mut fields = Vec::new();
+    for (name, fact) in LATE_FIELDS {
+        if is_read(name, is_first_pass, options) || (is_exported && fact == LateFact::TopicName) {
+            let may_filter =
+                options.has_two_passes || options.may_read_everything || has_field(&options.display_filter, name);
+            fields.push(ReadField {
+                name,
+                fact,
+                matters: may_filter.into(),
+                last_request: 0.into(),
+            });
+        }
+    }
+    fields
 }
 
 /// How to get a field from the second pass.
@@ -92,28 +143,24 @@ extern "C" fn kraft_warn_of_empty_fields() {
 }
 
 /// Warns if a PDU shows that a field which this pass reads is missing, in the PDU itself or in its request.
-pub(super) fn warn_of_missing_fields(pdu: &Pdu, pass: Pass, plugin: &Plugin) {
+/// `last_displayed` returns the last earlier frame that has passed the display filter, or 0.
+pub(super) fn warn_of_missing_fields(pdu: &Pdu, pass: Pass, last_displayed: impl Fn() -> u32, plugin: &Plugin) {
     /// The late fields that the first and the second pass read.
-    static READ: [OnceLock<Vec<(&str, LateFact)>>; 2] = [OnceLock::new(), OnceLock::new()];
+    static READ: [OnceLock<Vec<ReadField>>; 2] = [OnceLock::new(), OnceLock::new()];
 
     let (Some(options), Some(dissection), false) = (&*TSHARK, &plugin.dissection, WARNING.is_completed()) else {
         return;
     };
     let is_first_pass = pass == Pass::First;
-    let read = READ[usize::from(!is_first_pass)].get_or_init(|| {
-        // With two passes, an export lists the unnamed topics itself.
-        let is_exported = plugin.exports.selects_topic_by_name && !options.has_two_passes;
-        let is_wanted = |(name, fact): &(&str, LateFact)| {
-            is_read(name, is_first_pass, options) || (is_exported && *fact == LateFact::TopicName)
-        };
-        LATE_FIELDS.into_iter().filter(is_wanted).collect()
-    });
-    for (name, fact) in read {
-        let text = if *fact == LateFact::TopicName {
+    for field in READ[usize::from(!is_first_pass)].get_or_init(|| read_fields(is_first_pass, options, plugin)) {
+        field.on_pdu(dissection, pdu.frame.frame, last_displayed());
+        let may_be_missed = is_first_pass && field.matters.load(Relaxed);
+        let text = if field.fact == LateFact::TopicName {
             describe_unnamed_topic(pdu, is_first_pass, options, plugin)
-        } else if is_first_pass && completes_request(dissection, *fact, plugin.analysis.state()) {
+        } else if may_be_missed && completes_request(dissection, field.fact, plugin.analysis.state()) {
             Some(format!(
-                "Requests lack {name} until their responses have been read. {}.",
+                "Some requests lack {} until their responses have been read. {}.",
+                field.name,
                 remedy(options)
             ))
         } else {

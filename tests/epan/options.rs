@@ -681,7 +681,13 @@ fn a_single_pass_warns_once_of_each_field_that_it_lacks() {
         assert!(in_one_pass != in_two && none.is_empty(), "{options:?}: {none}");
     }
 
-    // These answers are complete: the capture has no Produce request, and no topic id without a name.
+    // The requests that lack these fields are not displayed.
+    assert_eq!(output(shop, &["-Ykraft.api_key == Fetch", "-ekraft.offset"]).1, "");
+    assert_eq!(
+        output(shop, &["-Ykraft.response and not kraft.request", "-ekraft.response_in"]).1,
+        ""
+    );
+    // These answers are complete, too: the capture has no Produce request, and no topic id without a name.
     let registration = "captures/healthy/v4-kafka-3.9.pcap";
     assert_eq!(output(registration, &["-ekraft.offset", "-ekraft.api_key"]).1, "");
     assert_eq!(

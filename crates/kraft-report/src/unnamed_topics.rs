@@ -35,7 +35,8 @@ pub(crate) fn describe(placeholders: &[Name], names: &NameTable) -> RedactableTe
 /// The warning for the first topic id that has no name in the whole capture.
 pub fn describe_never_named_topic(id: [u8; 16], frame: u32) -> String {
     format!(
-        "Frame {frame} has the topic id {}, whose name is not in the capture, so it cannot be selected or printed by name. {REMEDY}",
+        "Frame {frame} has the topic id {}, whose name is not in the capture, so it cannot be selected or printed by name. \
+         Save the output of kafka-topics.sh --describe, and add -o kraft.topic_names:FILE",
         kafka_uuid(id)
     )
 }

@@ -260,6 +260,7 @@ const char *kraft_window_save(const char *path, const char *capture, gboolean is
 extern int proto_kraft;
 void kraft_register_plugin(void);
 gboolean kraft_is_tshark(void);
+guint32 kraft_last_displayed_frame(const packet_info *pinfo);
 gboolean kraft_exports_objects(void);
 void kraft_reference_field(int hf);
 void kraft_set_generated(proto_item *item);

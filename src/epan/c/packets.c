@@ -70,3 +70,10 @@ kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp)
     }
     return segment;
 }
+
+/* The last frame before this one that has passed the display filter; 0 if there is none. */
+guint32
+kraft_last_displayed_frame(const packet_info *pinfo)
+{
+    return pinfo->fd->prev_dis_num;
+}

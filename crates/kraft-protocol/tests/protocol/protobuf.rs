@@ -114,8 +114,8 @@ fn a_schema_that_cannot_be_used_says_why() {
     let nested = "message A {".repeat(30_000);
     let cases = [
         (
-            "import 'b.proto'; message A {}",
-            "it imports b.proto, which is not in the schema folder",
+            "import 'b.proto'; message A { optional B b = 1; }",
+            "the schema folder lacks the import b.proto",
         ),
         (
             "import 't-value.proto'; message A {}",
@@ -123,6 +123,12 @@ fn a_schema_that_cannot_be_used_says_why() {
         ),
         ("import '../a.proto'; message A {}", "t-value.proto cannot be parsed"),
         ("message A { optional B b = 1; }", "B"),
+        (
+            "message A {} message A { optional int32 a = 1; }",
+            "if a name is defined twice",
+        ),
+        ("enum A { B = 0; }", "it has no message"),
+        ("import 'C:/a.proto'; message A {}", "is not a relative path"),
         ("message A {", "t-value.proto cannot be parsed"),
         (&nested, "t-value.proto is nested too deeply"),
     ];
@@ -134,6 +140,23 @@ fn a_schema_that_cannot_be_used_says_why() {
         );
         assert_problem(result, reason);
     }
+}
+
+#[test]
+fn options_do_not_matter_and_neither_do_the_files_that_define_them() {
+    let schema = r#"syntax = "proto3";
+        import "confluent/meta.proto"; // not in the folder [
+        option java_package = "a;b\"];";
+        /* option */ message A {
+            option (confluent.message_meta) = { doc: "}"; params: [{ key: "a", value: "b" }] };
+            int32 option = 1 [debug_redact = true, (confluent.field_meta) = { params: [{ key: "precision", value: "8" }] }];
+            string name = 2;
+        }"#;
+    let mut decoder = decoder("protobuf-options", &[("t-value.proto", &format!("\u{feff}{schema}"))]);
+    assert_eq!(
+        decode(&mut decoder, b"\x08\x07\x12\x01a"),
+        Ok(json!({"option": 7, "name": "a"}))
+    );
 }
 
 #[test]

@@ -1,12 +1,13 @@
 //! Parses a `.proto` file and its imports with a library, and keeps what is needed to read its messages.
 
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::{fs, io, panic};
 
-use foldhash::{HashMap, HashSet};
+use foldhash::HashMap;
 use protobuf::descriptor::field_descriptor_proto::{Label, Type};
-use protobuf::descriptor::{DescriptorProto, EnumDescriptorProto, FieldDescriptorProto};
+use protobuf::descriptor::{DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto};
+use tempfile::TempDir;
 
 use super::logical::LogicalType;
 use super::problem::DatumDefect;
@@ -98,22 +99,20 @@ pub(super) fn parse_protobuf(
     read: FileReader,
     table: &mut TypeTable,
 ) -> Result<ProtobufSchema, String> {
-    check_file(folder, name, read, 0, &mut HashSet::default())?;
-    let mut parser = protobuf_parse::Parser::new();
-    parser.pure().include(folder).input(folder.join(name));
-    let parsed = parser
-        .parse_and_typecheck()
-        .map_err(|error| error.root_cause().to_string())?;
+    let files = parse_files(folder, name, read)?;
 
     // A file comes after its imports, so the last one is ours.
     let mut definitions = Definitions::default();
     let mut top_level = Vec::new();
-    for file in &parsed.file_descriptors {
+    for file in &files {
         let scope = Scope {
             name: file.package(),
             is_proto3: file.syntax() == "proto3",
         };
         top_level = definitions.add(scope, &file.message_type, &file.enum_type, table)?;
+    }
+    if top_level.is_empty() {
+        return Err("it has no message".to_owned());
     }
     let mut messages = Vec::new();
     for message in &definitions.messages {
@@ -142,45 +141,144 @@ pub(super) fn parse_protobuf(
     })
 }
 
-/// Rejects what the library would hang on, or overflow the stack with: a named pipe, deep nesting, and a cycle of imports.
-fn check_file(
-    folder: &Path,
-    name: &str,
-    read: FileReader,
-    depth: u8,
-    checked: &mut HashSet<String>,
-) -> Result<(), String> {
-    if depth > MAX_DEPTH {
-        return Err(format!("the imports of {name} form a cycle"));
-    }
-    let text = match read(&folder.join(name)) {
-        Ok(text) => text,
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            return Err(format!("{name} cannot be read ({error})"));
-        }
-        // The library has the well-known types.
-        Err(_) if name.starts_with("google/protobuf/") => return Ok(()),
-        Err(_) => return Err(format!("it imports {name}, which is not in the schema folder")),
+/// Runs the library on a file and its imports. It only reads from disk, so it gets temporary copies without options.
+fn parse_files(folder: &Path, name: &str, read: FileReader) -> Result<Vec<FileDescriptorProto>, String> {
+    let mut copies = SchemaCopies {
+        folder,
+        read,
+        target: tempfile::tempdir().map_err(describe_failed_copy)?,
+        missing: None,
     };
-    let mut nesting = 0_u8;
-    for byte in &text {
-        nesting = nesting.saturating_sub(u8::from(*byte == b'}')) + u8::from(*byte == b'{');
-        if nesting > MAX_DEPTH {
-            return Err(format!("{name} is nested too deeply"));
-        }
-    }
+    copies.add(name, 0)?;
 
-    let imports = protobuf_parse::pure::parse_dependencies(&String::from_utf8_lossy(&text));
-    for import in imports
-        .map_err(|error| format!("{name} cannot be parsed ({error})"))?
-        .dependency
-    {
-        if !checked.contains(&import) {
-            check_file(folder, &import, read, depth + 1, checked)?;
-            checked.insert(import);
+    let mut parser = protobuf_parse::Parser::new();
+    parser
+        .pure()
+        .include(copies.target.path())
+        .input(copies.target.path().join(name));
+    match (panic::catch_unwind(|| parser.parse_and_typecheck()), copies.missing) {
+        (Ok(Ok(parsed)), _) => Ok(parsed.file_descriptors),
+        (Ok(Err(error)), None) => Err(error.root_cause().to_string()),
+        (Ok(Err(error)), Some(missing)) => Err(format!(
+            "{}, and the schema folder lacks the import {missing}",
+            error.root_cause()
+        )),
+        (Err(_), _) => Err("the parser has failed, as it does if a name is defined twice".to_owned()),
+    }
+}
+
+fn describe_failed_copy(error: io::Error) -> String {
+    format!("it cannot be copied to the temporary folder ({error})")
+}
+
+/// The files of one schema, as the library gets them.
+struct SchemaCopies<'a> {
+    folder: &'a Path,
+    read: FileReader,
+    target: TempDir,
+    /// The last import that has no file. It is replaced by an empty one, because many are only needed for options.
+    missing: Option<String>,
+}
+
+impl SchemaCopies<'_> {
+    /// Copies a file after its imports. The library would overflow the stack on a cycle of them.
+    fn add(&mut self, name: &str, depth: u8) -> Result<(), String> {
+        if depth > MAX_DEPTH {
+            return Err(format!("the imports of {name} form a cycle"));
+        }
+        // The library rejects other ways out of a folder, but not a drive of Windows.
+        if name.contains(':') {
+            return Err(format!("{name} is not a relative path"));
+        }
+        let copy = self.target.path().join(name);
+        if copy.exists() {
+            return Ok(());
+        }
+        let text = match (self.read)(&self.folder.join(name)) {
+            Ok(text) => without_options(&String::from_utf8_lossy(&text))
+                .ok_or_else(|| format!("{name} is nested too deeply"))?,
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return Err(format!("{name} cannot be read ({error})"));
+            }
+            // The library has the well-known types.
+            Err(_) if name.starts_with("google/protobuf/") => return Ok(()),
+            Err(_) => {
+                self.missing = Some(name.to_owned());
+                String::new()
+            }
+        };
+        let parsed = protobuf_parse::pure::parse_dependencies(&text);
+        for import in parsed
+            .map_err(|error| format!("{name} cannot be parsed ({error})"))?
+            .dependency
+        {
+            self.add(&import, depth + 1)?;
+        }
+        fs::create_dir_all(copy.parent().unwrap_or(&copy)).map_err(describe_failed_copy)?;
+        fs::write(copy, text).map_err(describe_failed_copy)
+    }
+}
+
+/// A schema without its comments and options, but with the same line numbers. The library rejects many valid options, such
+/// as those of Kafka Connect, and only `map_entry` matters here. Returns `None` if the library would nest too deeply.
+fn without_options(text: &str) -> Option<String> {
+    let mut rest = text.trim_start_matches('\u{feff}');
+    let mut kept = String::new();
+    let mut starts_statement = true;
+    let mut nesting = 0_u8;
+    // For an option that is being skipped: the token that ends it, and the nesting at that token.
+    let mut option_end = None;
+    while !rest.is_empty() {
+        let token;
+        (token, rest) = rest.split_at(token_length(rest));
+        if option_end.is_none() && token == "[" {
+            option_end = Some(("]", nesting));
+        } else if option_end.is_none()
+            && token == "option"
+            && starts_statement
+            && !rest.trim_start().starts_with("map_entry")
+        {
+            option_end = Some((";", nesting));
+        }
+        match token {
+            "{" | "[" if nesting == MAX_DEPTH => return None,
+            "{" | "[" => nesting += 1,
+            "}" | "]" => nesting = nesting.saturating_sub(1),
+            _ => {}
+        }
+
+        let is_comment = token.starts_with("//") || token.starts_with("/*");
+        if is_comment || option_end.is_some() {
+            kept.extend(token.matches('\n').chain([" "]));
+        } else {
+            kept.push_str(token);
+        }
+        option_end.take_if(|end| *end == (token, nesting));
+        if !is_comment && !token.trim().is_empty() {
+            starts_statement = matches!(token, ";" | "{" | "}");
         }
     }
-    Ok(())
+    Some(kept)
+}
+
+/// The length in bytes of the comment, string, word or other character at the start of a text.
+fn token_length(text: &str) -> usize {
+    let mut is_escaped = false;
+    let length = match text.as_bytes() {
+        [b'/', b'/', ..] => text.find('\n'),
+        [b'/', b'*', ..] => text[2..].find("*/").map(|end| end + 4),
+        [quote @ (b'"' | b'\''), content @ ..] => {
+            let is_end = |byte: &u8| {
+                let is_end = byte == quote && !is_escaped;
+                is_escaped = *byte == b'\\' && !is_escaped;
+                is_end
+            };
+            content.iter().position(is_end).map(|end| end + 2)
+        }
+        [b'a'..=b'z' | b'A'..=b'Z', ..] => text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_' && c != '.'),
+        _ => text.chars().next().map(char::len_utf8),
+    };
+    length.unwrap_or(text.len())
 }
 
 /// A package or a message, in which types are defined.
