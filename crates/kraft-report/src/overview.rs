@@ -132,7 +132,8 @@ impl Report {
         let count = |rows: &mut dyn Iterator<Item = &Cells>, id| {
             HashSet::from_iter(rows.map(|row| (row.number(id), row.text("cluster").map(str::to_owned)))).len()
         };
-        let may_be_broker = [QuorumRole::Observer, QuorumRole::Replica].map(|role| Some(role.name()));
+        let may_be_broker =
+            [QuorumRole::Observer, QuorumRole::Replica, QuorumRole::Duplicate].map(|role| Some(role.name()));
         let quorum = self.rows_of("quorum").iter();
         let mut controllers = quorum.filter(|row| !may_be_broker.contains(&row.text("state")));
         [
