@@ -354,9 +354,10 @@ impl<'a> ProtobufReader<'a> {
         let at = input.pos();
         let tag = u32::try_from(read_varint(input)?).map_err(|_| DatumDefect::InvalidTag)?;
         let number = tag >> 3;
-        let wire_type = WireType::new(tag & 7)
-            .filter(|_| number > 0)
-            .ok_or(DatumDefect::InvalidTag)?;
+        if number == 0 {
+            return Err(DatumDefect::InvalidTag.into());
+        }
+        let wire_type = WireType::new(tag & 7).ok_or(DatumDefect::InvalidTag)?;
         let mut field = read_value(input, wire_type)?;
 
         if wire_type == WireType::StartGroup {
