@@ -1,7 +1,7 @@
 //! Everything that the checks have recorded.
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use foldhash::HashSet;
 use kraft_net::CaptureClock;
@@ -44,10 +44,10 @@ pub struct Engine {
     pub(crate) open: EpisodeStore,
     pub(crate) past: EpisodeStore,
     /// The components that were seen working.
-    pub(crate) working: Rc<Cache<Component, (), MAX_WORKING>>,
+    pub(crate) working: Arc<Cache<Component, (), MAX_WORKING>>,
     /// The hashes of the working components that were removed from `working` when their client or group was evicted.
     /// Each is hashed in the form [in which the report counts it](Component::as_counted).
-    pub(crate) once_working: Rc<BTreeMap<ComponentKind, HashSet<u64>>>,
+    pub(crate) once_working: Arc<BTreeMap<ComponentKind, HashSet<u64>>>,
     /// The frames in which a connection has failed, in capture order.
     pub(crate) failed_frames: Vec<u32>,
     /// For each component and symptom, the past episodes of all its topics and partitions, and the last frame of the
@@ -55,7 +55,7 @@ pub struct Engine {
     across_targets: Cache<(Component, &'static str), (EpisodeWindow, u32), MAX_EPISODES>,
     /// The allocation of the episode that ended last, which the next episode reuses. Some symptoms open and end an
     /// episode for each message.
-    spare: Option<Rc<Episode>>,
+    spare: Option<Arc<Episode>>,
     next_number: u32,
     /// The episodes that were evicted, or were not opened for lack of room.
     pub evicted_episodes: EvictionCounts,
@@ -70,8 +70,8 @@ impl Engine {
             log: self.log.copy_findings(),
             open: self.open.clone(),
             past: self.past.clone(),
-            working: Rc::clone(&self.working),
-            once_working: Rc::clone(&self.once_working),
+            working: Arc::clone(&self.working),
+            once_working: Arc::clone(&self.once_working),
             next_number: self.next_number,
             ..Engine::default()
         }
@@ -88,7 +88,7 @@ impl Engine {
     }
 
     /// All episodes, in no particular order.
-    pub fn episodes(&self) -> impl Iterator<Item = &Rc<Episode>> {
+    pub fn episodes(&self) -> impl Iterator<Item = &Arc<Episode>> {
         self.open.iter().chain(self.past.iter())
     }
 
@@ -109,12 +109,16 @@ impl Engine {
     }
 
     /// The open episodes of one detail of a component.
-    pub(crate) fn open_episodes(&self, component: Component, detail: Detail) -> &[Rc<Episode>] {
+    pub(crate) fn open_episodes(&self, component: Component, detail: Detail) -> &[Arc<Episode>] {
         self.open.of_detail(component, detail)
     }
 
     /// The causes of the open episodes of one detail of a component.
-    pub(crate) fn open_causes(&self, component: Component, detail: Detail) -> impl Iterator<Item = &Rc<LoggedFinding>> {
+    pub(crate) fn open_causes(
+        &self,
+        component: Component,
+        detail: Detail,
+    ) -> impl Iterator<Item = &Arc<LoggedFinding>> {
         let episodes = self.open.of_detail(component, detail).iter();
         episodes
             .flat_map(|episode| &episode.causes)
@@ -137,13 +141,13 @@ impl Engine {
     }
 
     /// An open episode of a component as a whole with this symptom.
-    pub(crate) fn current(&self, component: Component, symptom: &Rule) -> Option<&Rc<Episode>> {
+    pub(crate) fn current(&self, component: Component, symptom: &Rule) -> Option<&Arc<Episode>> {
         let episodes = self.open.of_detail(component, Detail::Whole);
         episodes.iter().find(|episode| episode.failure.symptom == symptom)
     }
 
     /// The [stall](super::open_episode::FailureSink::stall) of one detail of a component that was last recorded, unless it has ended.
-    pub(crate) fn open_stall(&self, component: Component, detail: Detail) -> Option<&Rc<Episode>> {
+    pub(crate) fn open_stall(&self, component: Component, detail: Detail) -> Option<&Arc<Episode>> {
         let episodes = self.open.of_detail(component, detail);
         episodes.iter().find(|episode| episode.failure.is_snapshot())
     }
@@ -158,12 +162,12 @@ impl Engine {
         self.open.name_topics(names);
         self.past.name_topics(names);
         self.log.name_topics(names);
-        Rc::make_mut(&mut self.working).merge_keys(|component| component.named(names), |(), ()| {});
+        Arc::make_mut(&mut self.working).merge_keys(|component| component.named(names), |(), ()| {});
     }
 
     /// Forgets that a component works, because it goes on under another name.
     pub(crate) fn forget_success(&mut self, component: Component) {
-        Rc::make_mut(&mut self.working).remove(&component);
+        Arc::make_mut(&mut self.working).remove(&component);
     }
 
     /// Whether a component was ever seen working. Once `working` has overflowed, this is assumed for every component.
@@ -206,7 +210,7 @@ impl Engine {
         component: Component,
         mut failure: Failure,
         clock: &CaptureClock,
-    ) -> Rc<Episode> {
+    ) -> Arc<Episode> {
         self.assign_cluster(component, &mut failure);
         if let Some(mut episode) = self.open.take(component, &failure) {
             // `max_gap` only applies while an episode is still counting attempts toward its finding. Once it has that
@@ -214,7 +218,7 @@ impl Engine {
             if episode.is_one_finding()
                 || failure.first.at.time - episode.failure.last.at.time <= episode.failure.max_gap
             {
-                Rc::make_mut(&mut episode).add(failure);
+                Arc::make_mut(&mut episode).add(failure);
                 return episode;
             }
             self.end(episode, None, clock);
@@ -222,9 +226,9 @@ impl Engine {
         self.next_number = self.next_number.wrapping_add(1);
         let episode = Episode::new(component, failure, self.next_number);
         let Some(mut spare) = self.spare.take() else {
-            return Rc::new(episode);
+            return Arc::new(episode);
         };
-        *Rc::make_mut(&mut spare) = episode;
+        *Arc::make_mut(&mut spare) = episode;
         spare
     }
 
@@ -251,14 +255,14 @@ impl Engine {
     }
 
     /// Ends an episode. `recovery` is the place where the component works again, if it does.
-    pub(crate) fn end(&mut self, episode: Rc<Episode>, recovery: Option<Location>, clock: &CaptureClock) {
+    pub(crate) fn end(&mut self, episode: Arc<Episode>, recovery: Option<Location>, clock: &CaptureClock) {
         self.open.remove(&episode);
         if let Some(length) = episode.final_length(recovery, clock) {
             self.close_past(&episode, length);
             let earlier = self.past.take(episode.component, &episode.failure);
             let next = earlier.as_ref().map(|_| &*episode);
-            let mut total = earlier.unwrap_or_else(|| Rc::clone(&episode));
-            let sum = Rc::make_mut(&mut total);
+            let mut total = earlier.unwrap_or_else(|| Arc::clone(&episode));
+            let sum = Arc::make_mut(&mut total);
             sum.end(next, length, recovery);
             // After a restart, a client is redirected for one partition after another.
             if let (Detail::Target(_), Some(past), false) =
@@ -287,7 +291,7 @@ impl Engine {
             let mut closed = Episode::clone(earlier);
             self.past.remove(&closed);
             closed.failure.closed_as = Some(closed.number);
-            self.past.insert(Rc::new(closed));
+            self.past.insert(Arc::new(closed));
         }
     }
 
@@ -305,18 +309,18 @@ impl Engine {
     }
 
     /// Replaces an episode with a changed copy, which may have another key.
-    pub(crate) fn replace(&mut self, original: &Rc<Episode>, changed: Episode) {
+    pub(crate) fn replace(&mut self, original: &Arc<Episode>, changed: Episode) {
         let store = if changed.is_open() { &self.open } else { &self.past };
         let in_its_place = store.get(changed.component, &changed.failure);
         // A removal moves all later episodes of the component, which may have thousands.
-        if in_its_place.is_none_or(|episode| !Rc::ptr_eq(episode, original)) {
+        if in_its_place.is_none_or(|episode| !Arc::ptr_eq(episode, original)) {
             self.discard(original);
         }
-        self.restore(Rc::new(changed));
+        self.restore(Arc::new(changed));
     }
 
     /// Stores a changed episode, in place of the one with its key if there is one.
-    pub(crate) fn restore(&mut self, episode: Rc<Episode>) {
+    pub(crate) fn restore(&mut self, episode: Arc<Episode>) {
         if episode.is_open() {
             self.open.insert(episode);
         } else {

@@ -1,6 +1,6 @@
 //! Keeps the episodes and findings within their limits. Harmless ones go first, and problems and warnings last.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::Severity;
@@ -59,7 +59,7 @@ impl EvictionCounts {
 
 impl Engine {
     /// Stores an open episode.
-    pub(crate) fn keep(&mut self, episode: Rc<Episode>, state: &State) {
+    pub(crate) fn keep(&mut self, episode: Arc<Episode>, state: &State) {
         if episode.is_tally() {
             self.drop_expired_tallies(&episode);
         }
@@ -74,7 +74,7 @@ impl Engine {
 
     /// Drops the tallies with the same component and detail as `new` that are too old for any failure to continue them.
     fn drop_expired_tallies(&mut self, new: &Episode) {
-        let is_expired = |old: &&Rc<Episode>| old.is_tally() && old.has_expired(new.failure.last.at.time);
+        let is_expired = |old: &&Arc<Episode>| old.is_tally() && old.has_expired(new.failure.last.at.time);
         let others = self.open.of_detail(new.component, new.failure.detail).iter();
         let expired: Vec<_> = others.filter(is_expired).cloned().collect();
         for tally in expired {
@@ -105,7 +105,7 @@ impl Engine {
 
     /// Makes room for an eighth of the episodes by dropping the separate periods of some episodes, the lowest ranks
     /// first.
-    fn evict_parts(&mut self, mut ranked: Vec<(EvictionRank, Rc<Episode>)>) {
+    fn evict_parts(&mut self, mut ranked: Vec<(EvictionRank, Arc<Episode>)>) {
         ranked.retain(|(_, episode)| !episode.parts.is_empty());
         ranked.order_by(|(rank, episode)| (*rank, episode.number));
         for (_, mut episode) in ranked {
@@ -113,7 +113,7 @@ impl Engine {
                 break;
             }
             self.discard(&episode);
-            Rc::make_mut(&mut episode).forget_parts();
+            Arc::make_mut(&mut episode).forget_parts();
             self.restore(episode);
         }
     }
@@ -153,9 +153,9 @@ impl Engine {
     /// Gives each of these episodes its place in the order of eviction.
     fn ranked<'a>(
         &self,
-        episodes: impl Iterator<Item = &'a Rc<Episode>>,
+        episodes: impl Iterator<Item = &'a Arc<Episode>>,
         state: &State,
-    ) -> Vec<(EvictionRank, Rc<Episode>)> {
+    ) -> Vec<(EvictionRank, Arc<Episode>)> {
         let with_reaction: HashSet<FindingId> = self.episodes().flat_map(|it| self.reacts_to(it)).collect();
         let mut failures = HashMap::<(Component, bool, EvictionCost), usize>::default();
         let mut ranked = Vec::new();
@@ -173,14 +173,14 @@ impl Engine {
             if cost == EvictionCost::Undecided && !is_leading && episode.causes.is_empty() {
                 cost = EvictionCost::Invisible;
             }
-            ranked.push((EvictionRank { is_leading, cost }, Rc::clone(episode)));
+            ranked.push((EvictionRank { is_leading, cost }, Arc::clone(episode)));
         }
         ranked
     }
 
     /// Evicts an eighth of these episodes: the lowest ranks first, and within a rank the episodes with the oldest last
     /// evidence.
-    fn evict_episodes(&mut self, mut ranked: Vec<(EvictionRank, Rc<Episode>)>) {
+    fn evict_episodes(&mut self, mut ranked: Vec<(EvictionRank, Arc<Episode>)>) {
         let count = ranked.len() / 8;
         ranked.select_nth_unstable_by_key(count, |(rank, episode)| {
             (*rank, episode.failure.last.at.frame, episode.number)
@@ -192,7 +192,7 @@ impl Engine {
     }
 
     /// Evicts an eighth of the findings. Each has the highest rank of the `episodes` that it explains.
-    fn evict_findings(&mut self, episodes: &[(EvictionRank, Rc<Episode>)]) {
+    fn evict_findings(&mut self, episodes: &[(EvictionRank, Arc<Episode>)]) {
         let mut ranks = HashMap::<FindingId, EvictionRank>::default();
         for (rank, episode) in episodes {
             for cause in &episode.causes {
@@ -218,8 +218,8 @@ impl Engine {
 
     /// Replaces the working components of departed clients and groups with their hashes, which suffice to count them.
     pub fn evict_departed(&mut self, departed: &ClientsAndGroups) {
-        let hashes = Rc::make_mut(&mut self.once_working);
-        Rc::make_mut(&mut self.working).retain(|component, ()| {
+        let hashes = Arc::make_mut(&mut self.once_working);
+        Arc::make_mut(&mut self.working).retain(|component, ()| {
             // An endpoint belongs to all clients of its host.
             let is_of_client = !matches!(component, Component::Endpoint { .. })
                 && component.client().is_some_and(|it| departed.clients.contains(&it));

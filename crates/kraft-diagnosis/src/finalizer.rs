@@ -1,7 +1,7 @@
 //! Records what the checks find at the end of the capture: failures that only silence or totals show, and corrections of
 //! earlier episodes in hindsight.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use kraft_protocol::util::{FindingId, PduRef};
 use kraft_state::thresholds::{MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME};
@@ -110,7 +110,7 @@ impl<'a> Finalizer<'a> {
     /// sent is true in either.
     pub(crate) fn retract_mixed(&mut self) {
         let namespaces = self.state.names.namespaces();
-        let is_mixed = |episode: &&Rc<Episode>| {
+        let is_mixed = |episode: &&Arc<Episode>| {
             episode.failure.attributes.error.is_none()
                 && episode
                     .component
@@ -135,7 +135,7 @@ impl<'a> Finalizer<'a> {
     /// items stay.
     pub(crate) fn reword(&mut self, cause: FindingId, text: Sentence, remedy: impl Into<Sentence>) {
         if let Some(logged) = self.engine.log.findings.get_mut(&cause) {
-            let finding = &mut Rc::make_mut(logged).finding;
+            let finding = &mut Arc::make_mut(logged).finding;
             finding.text = text;
             finding.remedy = remedy.into();
         }
@@ -151,7 +151,7 @@ impl<'a> Finalizer<'a> {
             .chain(self.engine.past.of_mut(component))
         {
             if is_explained(episode) {
-                Rc::make_mut(episode).add_cause(cause);
+                Arc::make_mut(episode).add_cause(cause);
             }
         }
     }
@@ -159,7 +159,7 @@ impl<'a> Finalizer<'a> {
     /// Ends each `Held` episode at its last evidence if a capture gap may hide its recovery. Such an episode is dropped
     /// if it is shorter than `MIN_SUSTAINED_TIME`.
     fn release_unconfirmed(&mut self) {
-        let is_unconfirmed = |episode: &&Rc<Episode>| {
+        let is_unconfirmed = |episode: &&Arc<Episode>| {
             if episode.failure.persistence() != Persistence::Held {
                 false
             } else if let Detail::Server(_) = episode.failure.detail {
@@ -177,13 +177,13 @@ impl<'a> Finalizer<'a> {
         for mut episode in unconfirmed {
             self.engine.discard(&episode);
             if episode.failure.seen().duration() >= MIN_SUSTAINED_TIME {
-                Rc::make_mut(&mut episode).release();
+                Arc::make_mut(&mut episode).release();
                 self.engine.end(episode, None, &self.state.capture.clock);
             }
         }
     }
 
-    fn with_symptoms(&self, symptoms: &[&Rule]) -> Vec<Rc<Episode>> {
+    fn with_symptoms(&self, symptoms: &[&Rule]) -> Vec<Arc<Episode>> {
         self.engine
             .episodes()
             .filter(|episode| symptoms.contains(&episode.failure.symptom))
@@ -239,11 +239,11 @@ impl EpisodeWriter for Finalizer<'_> {
         self.failure(origin.component, failure).record_cause(finding)
     }
 
-    fn keep_open(&mut self, episode: Rc<Episode>) {
+    fn keep_open(&mut self, episode: Arc<Episode>) {
         self.engine.open.insert(episode);
     }
 
-    fn end_at_last_evidence(&mut self, episode: Rc<Episode>) {
+    fn end_at_last_evidence(&mut self, episode: Arc<Episode>) {
         let last = episode.failure.last;
         self.engine.end(episode, Some(last), &self.state.capture.clock);
     }

@@ -2,7 +2,7 @@
 //!
 //! A failing broker has the same findings for hours. So a repetition is recognized by its key, and only counted.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::{ByteRange, ExpertGroup, Severity};
@@ -88,7 +88,7 @@ impl ExpertItem {
 /// All findings and expert items.
 #[derive(Debug, Default)]
 pub struct ExpertLog {
-    pub(crate) findings: HashMap<FindingId, Rc<LoggedFinding>>,
+    pub(crate) findings: HashMap<FindingId, Arc<LoggedFinding>>,
     by_key: HashMap<FindingKey, FindingId>,
     next_id: u32,
     /// The number of evicted findings.
@@ -107,12 +107,12 @@ pub struct ExpertLog {
 
 impl ExpertLog {
     /// The finding with this id, unless it was evicted.
-    pub fn get(&self, id: FindingId) -> Option<&Rc<LoggedFinding>> {
+    pub fn get(&self, id: FindingId) -> Option<&Arc<LoggedFinding>> {
         self.findings.get(&id)
     }
 
     /// All findings, in no particular order.
-    pub fn findings(&self) -> impl Iterator<Item = &Rc<LoggedFinding>> {
+    pub fn findings(&self) -> impl Iterator<Item = &Arc<LoggedFinding>> {
         self.findings.values()
     }
 
@@ -194,13 +194,13 @@ impl ExpertLog {
     /// Adds a new finding.
     pub(crate) fn insert(&mut self, key: FindingKey, finding: LoggedFinding) {
         self.by_key.insert(key, finding.id);
-        self.findings.insert(finding.id, Rc::new(finding));
+        self.findings.insert(finding.id, Arc::new(finding));
     }
 
     /// Replaces topic ids with the topic names that are known by now.
     pub(crate) fn name_topics(&mut self, names: &NameTable) {
         for finding in self.findings.values_mut() {
-            Rc::make_mut(finding).name_topics(names);
+            Arc::make_mut(finding).name_topics(names);
         }
         for (key, id) in std::mem::take(&mut self.by_key) {
             let first = self.by_key.entry(key.named(names)).or_insert(id);
@@ -216,7 +216,7 @@ impl ExpertLog {
     /// Counts another occurrence of the finding with this key. Returns `None` if there is no such finding.
     pub(crate) fn count_repetition(&mut self, key: FindingKey, origin: &FindingOrigin) -> Option<FindingId> {
         let id = *self.by_key.get(&key)?;
-        Rc::make_mut(self.findings.get_mut(&id)?).repeat(origin);
+        Arc::make_mut(self.findings.get_mut(&id)?).repeat(origin);
         Some(id)
     }
 

@@ -1,6 +1,6 @@
 //! Lets a check record a failure and add causes to its episode, both for a message and at the end of the capture.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use kraft_protocol::util::FindingId;
 
@@ -41,9 +41,9 @@ pub(crate) trait EpisodeWriter: FailureSink {
     /// Records a finding that stands alone. A symptom gets an episode of its own, for this `detail`.
     fn report_at(&mut self, origin: FindingOrigin, detail: Detail, finding: Finding) -> FindingId;
     /// Stores an episode that goes on.
-    fn keep_open(&mut self, episode: Rc<Episode>);
+    fn keep_open(&mut self, episode: Arc<Episode>);
     /// Stores an episode that is over.
-    fn end_at_last_evidence(&mut self, episode: Rc<Episode>);
+    fn end_at_last_evidence(&mut self, episode: Arc<Episode>);
 }
 
 /// The episode to which a failure was just added.
@@ -55,14 +55,14 @@ pub(crate) struct OpenEpisode<'a> {
     /// The place at which the causes are recorded.
     origin: FindingOrigin,
     /// The episode, including the new failure.
-    pub(crate) episode: Rc<Episode>,
+    pub(crate) episode: Arc<Episode>,
     /// Whether the episode ends with the new failure.
     is_over: bool,
 }
 
 impl Drop for OpenEpisode<'_> {
     fn drop(&mut self) {
-        let episode = Rc::clone(&self.episode);
+        let episode = Arc::clone(&self.episode);
         if self.is_over {
             self.writer.end_at_last_evidence(episode);
         } else {
@@ -73,7 +73,7 @@ impl Drop for OpenEpisode<'_> {
 
 impl<'a> OpenEpisode<'a> {
     /// Guards an episode that was [taken](Engine::take_episode) from the engine of `writer`.
-    pub(crate) fn new(writer: &'a mut dyn EpisodeWriter, origin: FindingOrigin, episode: Rc<Episode>) -> Self {
+    pub(crate) fn new(writer: &'a mut dyn EpisodeWriter, origin: FindingOrigin, episode: Arc<Episode>) -> Self {
         OpenEpisode {
             writer,
             origin,
@@ -112,7 +112,7 @@ impl<'a> OpenEpisode<'a> {
     /// Names causes that are already recorded, because they explain other symptoms, too.
     pub(crate) fn explained_by(&mut self, causes: impl IntoIterator<Item = FindingId>) {
         for cause in causes {
-            Rc::make_mut(&mut self.episode).add_cause(cause);
+            Arc::make_mut(&mut self.episode).add_cause(cause);
         }
     }
 
@@ -120,7 +120,7 @@ impl<'a> OpenEpisode<'a> {
     pub(crate) fn inherit(&mut self, component: Component, detail: Detail, explains: impl Fn(&LoggedFinding) -> bool) {
         for cause in self.writer.engine().open_causes(component, detail) {
             if explains(cause) {
-                Rc::make_mut(&mut self.episode).add_cause(cause.id);
+                Arc::make_mut(&mut self.episode).add_cause(cause.id);
             }
         }
     }

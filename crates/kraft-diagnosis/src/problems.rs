@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::Severity;
@@ -32,7 +32,7 @@ pub struct JudgedEpisode {
     /// The component, under its latest name.
     pub component: Component,
     /// The episode, or all episodes with its key.
-    pub episode: Rc<Episode>,
+    pub episode: Arc<Episode>,
     /// The status, which decides the section of the report.
     pub status: Status,
     /// What is known about the end of the problem.
@@ -44,9 +44,9 @@ pub struct JudgedEpisode {
     /// Whether the failure is too brief for an entry of its own.
     pub(crate) is_blip: bool,
     /// The words of the symptom. `None` if the headline stands alone.
-    pub symptom: Option<Rc<LoggedFinding>>,
+    pub symptom: Option<Arc<LoggedFinding>>,
     /// The finding that explains or shows the problem, or else the symptom.
-    pub headline: Rc<LoggedFinding>,
+    pub headline: Arc<LoggedFinding>,
     /// The violation of the protocol from which the symptom follows, if there is one.
     pub(crate) follows_from: Option<FindingId>,
 }
@@ -277,9 +277,9 @@ pub struct FailedConnections {
     /// The address to which the client connects.
     pub server: Endpoint,
     /// The episode, which has an outcome.
-    pub episode: Rc<Episode>,
+    pub episode: Arc<Episode>,
     /// The best cause, or else the symptom.
-    pub headline: Rc<LoggedFinding>,
+    pub headline: Arc<LoggedFinding>,
     /// What is known about the end of the failures, as their entry would say.
     pub state: EntryState,
 }
@@ -301,7 +301,7 @@ pub struct JudgedCapture<'a> {
 impl<'a> JudgedCapture<'a> {
     /// Judges the episodes of `engine`, which is the copy that `checks::at_end` returns.
     pub fn new(engine: Engine, state: &'a State) -> JudgedCapture<'a> {
-        let mut episodes: Vec<Rc<Episode>> = engine.episodes().cloned().collect();
+        let mut episodes: Vec<Arc<Episode>> = engine.episodes().cloned().collect();
         episodes.order_by(|episode| (episode.failure.first.at.frame, episode.component, episode.number));
         let standing_alone = engine.open.iter().filter(|episode| episode.failure.words.is_none());
         let holding = standing_alone.flat_map(|episode| &episode.causes).copied().collect();
@@ -359,7 +359,7 @@ impl<'a> JudgedCapture<'a> {
     }
 
     /// Adds the problems of all episodes with the key of `episode`.
-    fn add(&mut self, episode: &Episode, open: Option<&Rc<Episode>>) {
+    fn add(&mut self, episode: &Episode, open: Option<&Arc<Episode>>) {
         if let Some(judgment) = self.judge(episode) {
             self.add_periods(&judgment);
         }
@@ -375,14 +375,14 @@ impl<'a> JudgedCapture<'a> {
         let causes = self.all_causes(open);
         let best = causes.iter().find(|cause| fits(cause, open));
         for cause in &causes {
-            let says_more = |best: &Rc<LoggedFinding>| {
+            let says_more = |best: &Arc<LoggedFinding>| {
                 rank(&cause.finding) == rank(&best.finding)
                     || (cause.finding.rule != best.finding.rule && cause.finding.certainty() != Certainty::Symptom)
             };
             if cause.finding.rule.role == RuleRole::Cause && (!fits(cause, open) || best.is_some_and(says_more)) {
                 self.problems.push(JudgedEpisode {
                     component: self.latest_component(open),
-                    episode: Rc::clone(open),
+                    episode: Arc::clone(open),
                     status: Status::Note,
                     state: if is_stale {
                         EntryState::LastSeen
@@ -393,7 +393,7 @@ impl<'a> JudgedCapture<'a> {
                     is_over: is_stale,
                     is_blip: false,
                     symptom: None,
-                    headline: Rc::clone(cause),
+                    headline: Arc::clone(cause),
                     follows_from: None,
                 });
             }
@@ -454,7 +454,7 @@ impl<'a> JudgedCapture<'a> {
     }
 
     /// Judges episodes that have ended, as if no other had followed. Returns `None` for an open one.
-    fn judge_past(&self, past: &Rc<Episode>) -> Option<Judgment> {
+    fn judge_past(&self, past: &Arc<Episode>) -> Option<Judgment> {
         let has_worked = self.engine.has_worked(past.component);
         let now = past.judged_at(self.state).time;
         let judgment = judge(None, Some(past), has_worked, now, &self.state.capture.clock)?;
@@ -468,7 +468,7 @@ impl<'a> JudgedCapture<'a> {
     fn judge_part(&self, part: &Episode, whole: &Judgment) -> Judgment {
         let mut part = part.clone();
         part.causes = self.engine.causes_during(&whole.episode.causes, part.extent());
-        let part = Rc::new(part);
+        let part = Arc::new(part);
         let alone = self.judge_past(&part);
         Judgment {
             status: alone.as_ref().map_or(whole.status, |alone| alone.status),
@@ -531,12 +531,12 @@ impl<'a> JudgedCapture<'a> {
         for mut headline in headlines {
             // The causes that remain would give a count that is too low.
             if lacks_causes {
-                Rc::make_mut(&mut headline).frames = FrameSet::unknown();
+                Arc::make_mut(&mut headline).frames = FrameSet::unknown();
             }
             let state = self.state_of(judgment, &headline.finding);
             problems.push(JudgedEpisode {
                 component: self.latest_component(episode),
-                episode: Rc::clone(episode),
+                episode: Arc::clone(episode),
                 status: judgment.status,
                 state,
                 period,
@@ -557,13 +557,13 @@ impl<'a> JudgedCapture<'a> {
             && rule.is_some_and(|rule| rule.violation.is_some() && rule.role == RuleRole::Symptom(Status::Problem))
     }
 
-    fn add_failed_connections(&mut self, episode: &Rc<Episode>) {
+    fn add_failed_connections(&mut self, episode: &Arc<Episode>) {
         let (Some(_), Some(server)) = (episode.failure.outcome, episode.server()) else {
             return;
         };
         let unjudged = Judgment {
             status: Status::Note,
-            episode: Rc::clone(episode),
+            episode: Arc::clone(episode),
             length: episode.failure.seen().duration(),
             is_ongoing: episode.is_open(),
         };
@@ -585,7 +585,7 @@ impl<'a> JudgedCapture<'a> {
         let mut episodes = HashSet::default();
         for problem in self.problems.iter().filter(|problem| problem.symptom.is_some()) {
             told.insert(problem.headline.id);
-            if !episodes.insert(Rc::as_ptr(&problem.episode)) {
+            if !episodes.insert(Arc::as_ptr(&problem.episode)) {
                 continue;
             }
             for cause in self.ranked_causes(&problem.episode) {
@@ -603,14 +603,14 @@ impl<'a> JudgedCapture<'a> {
     }
 
     /// The causes of the latest failure of an episode, best first.
-    fn ranked_causes(&self, episode: &Episode) -> Vec<Rc<LoggedFinding>> {
+    fn ranked_causes(&self, episode: &Episode) -> Vec<Arc<LoggedFinding>> {
         let mut causes = self.all_causes(episode);
         causes.retain(|cause| fits(cause, episode));
         causes
     }
 
     /// The causes of an episode, best first. A violation from which it follows is an entry of its own.
-    fn all_causes(&self, episode: &Episode) -> Vec<Rc<LoggedFinding>> {
+    fn all_causes(&self, episode: &Episode) -> Vec<Arc<LoggedFinding>> {
         let mut causes: Vec<_> = episode
             .causes
             .iter()
@@ -625,7 +625,7 @@ impl<'a> JudgedCapture<'a> {
     }
 
     /// The words of a symptom with their numbers. Returns `None` if only findings describe it.
-    fn describe(&mut self, judgment: &Judgment) -> Option<Rc<LoggedFinding>> {
+    fn describe(&mut self, judgment: &Judgment) -> Option<Arc<LoggedFinding>> {
         let episode = &judgment.episode;
         let (text, remedy) = *episode.failure.words.clone()?;
         let text = text.with_extents(|extent| judgment.extent(extent)).symptom();
@@ -649,7 +649,7 @@ impl<'a> JudgedCapture<'a> {
         described.occurrences = episode.failure.seen();
         described.frames.clone_from(&episode.frames);
         described.clients.extend(episode.clients());
-        Some(Rc::new(described))
+        Some(Arc::new(described))
     }
 
     /// The component as it is known now: a node can turn out to be a broker.
@@ -701,7 +701,7 @@ impl<'a> JudgedCapture<'a> {
 }
 
 /// Keeps those occurrences of a finding that lie in one `part` of its episode. Without any there, it stays as it is.
-fn limit_to_part(finding: &mut Rc<LoggedFinding>, part: &Episode) {
+fn limit_to_part(finding: &mut Arc<LoggedFinding>, part: &Episode) {
     let range = part.failure.first.at.frame..=part.failure.last.at.frame;
     let Occurrences { first, last, .. } = finding.occurrences;
     let mut frames = finding.frames.clone();
@@ -722,7 +722,7 @@ fn limit_to_part(finding: &mut Rc<LoggedFinding>, part: &Episode) {
     } else {
         part.failure.last.at
     };
-    let finding = Rc::make_mut(finding);
+    let finding = Arc::make_mut(finding);
     finding.occurrences = Occurrences::new(first, last, count);
     finding.frames = frames;
 }

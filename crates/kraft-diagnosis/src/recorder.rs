@@ -6,7 +6,7 @@
 //!
 //! Both types record failures through [`FailureSink`]. [`EpisodeWriter`] is only for the `OpenEpisode`.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use kraft_protocol::util::FindingId;
 use kraft_state::thresholds::MIN_OUTAGE_TIME;
@@ -51,7 +51,7 @@ impl<'a> Recorder<'a> {
     /// Records that a component works. This ends no episode, but a component that has never worked becomes a problem sooner.
     pub(crate) fn success(&mut self, component: Component) {
         if self.engine.depth.prepares_report() && !self.ignores_successes {
-            Rc::make_mut(&mut self.engine.working).entry(component);
+            Arc::make_mut(&mut self.engine.working).entry(component);
         }
     }
 
@@ -79,14 +79,14 @@ impl<'a> Recorder<'a> {
             return;
         }
         let ends =
-            |episode: &&Rc<Episode>| episode.failure.persistence() != Persistence::Damage && is_over(&episode.failure);
+            |episode: &&Arc<Episode>| episode.failure.persistence() != Persistence::Damage && is_over(&episode.failure);
         while let Some(episode) = self.engine.open.of_detail(component, detail).iter().find(ends).cloned() {
             self.recover(episode);
         }
     }
 
     /// Ends an episode here. For a topic or partition, the timeline also lists the recovery.
-    fn recover(&mut self, episode: Rc<Episode>) {
+    fn recover(&mut self, episode: Arc<Episode>) {
         let location = self.origin.location;
         if let (Detail::Target(_), Some(pdu), Some(cause)) =
             (episode.failure.detail, location.pdu, episode.causes.first())
@@ -276,11 +276,11 @@ impl EpisodeWriter for Recorder<'_> {
         self.log(key, origin, finding, None)
     }
 
-    fn keep_open(&mut self, episode: Rc<Episode>) {
+    fn keep_open(&mut self, episode: Arc<Episode>) {
         self.engine.keep(episode, self.state);
     }
 
-    fn end_at_last_evidence(&mut self, episode: Rc<Episode>) {
+    fn end_at_last_evidence(&mut self, episode: Arc<Episode>) {
         let last = episode.failure.last;
         self.engine.end(episode, Some(last), &self.state.capture.clock);
     }

@@ -8,7 +8,7 @@ use crate::hash_of;
 use std::fmt::Write;
 use std::hash::{Hash, Hasher};
 use std::mem::discriminant;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use kraft_protocol::bytes::Fault;
 use kraft_protocol::schema::values::{self, ValueNames};
@@ -61,7 +61,7 @@ pub enum Argument {
     /// The id of a broker or a node.
     Node(i32),
     /// Several of them: `3001, 3002`.
-    Nodes(Rc<[i32]>),
+    Nodes(Arc<[i32]>),
     /// Another number.
     Number(i64),
     /// A number that was measured. Not hashed.
@@ -100,7 +100,7 @@ pub enum Argument {
     /// A fault in the bytes of a message. Only its kind is hashed, and not its numbers.
     Fault(Fault),
     /// A part of the sentence that has values of its own.
-    Part(Rc<Sentence>),
+    Part(Arc<Sentence>),
     /// A placeholder in the words of a symptom, which is filled in when its episode is judged.
     Extent(Extent),
 }
@@ -271,7 +271,7 @@ values_from!(
     Endpoint => Argument::Machine,
     TopicPartition => Argument::Target,
     TimeDelta => Argument::Seconds,
-    Sentence => |part| Argument::Part(Rc::new(part)),
+    Sentence => |part| Argument::Part(Arc::new(part)),
     Option<Sentence> => |part: Option<Sentence>| part.map_or(Argument::Term(""), Argument::from),
 );
 
@@ -387,7 +387,7 @@ impl Sentence {
                 *value = match value_of(extent) {
                     // The symptom is the same whether it has occurred once or often.
                     Argument::Part(part) if !matches!(extent, Extent::InCommon) => {
-                        Rc::unwrap_or_clone(part).example().into()
+                        Arc::unwrap_or_clone(part).example().into()
                     }
                     other => other,
                 };
@@ -413,7 +413,7 @@ impl Sentence {
             };
             match value {
                 Argument::Machine(address) => *value = describe_server(*address, before, whole, state).into(),
-                Argument::Part(part) => Rc::make_mut(part).name_servers(before, whole, state),
+                Argument::Part(part) => Arc::make_mut(part).name_servers(before, whole, state),
                 _ => {}
             }
         }
@@ -425,7 +425,7 @@ impl Sentence {
             match value {
                 Argument::Name(name) => *name = names.resolve_placeholder(*name),
                 Argument::Target(target) => *target = target.named(names),
-                Argument::Part(part) => Rc::make_mut(part).name_topics(names),
+                Argument::Part(part) => Arc::make_mut(part).name_topics(names),
                 _ => {}
             }
         }

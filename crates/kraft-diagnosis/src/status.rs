@@ -1,6 +1,6 @@
 //! The one function that turns the episodes of a symptom into a status.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use kraft_net::CaptureClock;
 use kraft_protocol::util::{TimeDelta, Timestamp};
@@ -19,7 +19,7 @@ use crate::say;
 pub(crate) struct Judgment {
     pub(crate) status: Status,
     /// The episode that decides the status, or all episodes together.
-    pub(crate) episode: Rc<Episode>,
+    pub(crate) episode: Arc<Episode>,
     /// The length of that episode, or of the longest one.
     pub(crate) length: TimeDelta,
     /// Whether the component has the symptom at the end of the capture.
@@ -97,8 +97,8 @@ impl Judgment {
 
 /// Judges the open and the past episodes with one key at the time `now`. Returns `None` if there has only been a normal step.
 pub(crate) fn judge(
-    open: Option<&Rc<Episode>>,
-    past: Option<&Rc<Episode>>,
+    open: Option<&Arc<Episode>>,
+    past: Option<&Arc<Episode>>,
     has_worked: bool,
     now: Timestamp,
     clock: &CaptureClock,
@@ -113,7 +113,7 @@ pub(crate) fn judge(
         let length = episode.failure.length(now, clock);
         Some(Judgment {
             status: status_at_end(&episode.failure, length, has_worked, now)?,
-            episode: Rc::clone(episode),
+            episode: Arc::clone(episode),
             length,
             is_ongoing: true,
         })
@@ -125,13 +125,13 @@ pub(crate) fn judge(
             let length = episode.final_length(None, clock)?;
             let mut total = Episode::clone(past.unwrap_or(episode));
             total.end(past.map(|_| &**episode), length, None);
-            Some(Rc::new(total))
+            Some(Arc::new(total))
         });
     let over_time = with_open.as_ref().or(past).and_then(|total| {
         let past = total.past.as_ref()?;
         Some(Judgment {
             status: status_over_time(total, past, has_worked, now),
-            episode: Rc::clone(total),
+            episode: Arc::clone(total),
             length: past.longest,
             is_ongoing: at_end.is_some()
                 || total.failure.announced_end > now

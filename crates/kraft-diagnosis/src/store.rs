@@ -1,7 +1,7 @@
 //! A set of episodes, by component and detail.
 
 use std::cmp::Ordering;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use foldhash::HashMap;
 use kraft_protocol::util::{NameTable, OrderBy};
@@ -12,7 +12,7 @@ use super::episode::{Detail, Episode, Failure};
 /// The episodes of each component, sorted by detail and variant. A copy shares them until they change.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EpisodeStore {
-    by_component: HashMap<Component, Vec<Rc<Episode>>>,
+    by_component: HashMap<Component, Vec<Arc<Episode>>>,
     len: usize,
 }
 
@@ -27,7 +27,7 @@ fn compare_in_any_cluster(left: &Failure, right: &Failure) -> Ordering {
 }
 
 /// The index of the episode that a failure belongs to, or else the index at which to insert it.
-fn search(episodes: &[Rc<Episode>], failure: &Failure) -> Result<usize, usize> {
+fn search(episodes: &[Arc<Episode>], failure: &Failure) -> Result<usize, usize> {
     episodes.binary_search_by(|episode| {
         compare_in_any_cluster(&episode.failure, failure)
             .then_with(|| episode.failure.cluster_in_key().cmp(&failure.cluster_in_key()))
@@ -41,46 +41,46 @@ impl EpisodeStore {
     }
 
     /// All episodes, in no particular order.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Rc<Episode>> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<Episode>> {
         self.by_component.values().flatten()
     }
 
     /// The episodes of a component.
     #[inline]
-    pub(crate) fn of(&self, component: Component) -> &[Rc<Episode>] {
+    pub(crate) fn of(&self, component: Component) -> &[Arc<Episode>] {
         self.by_component.get(&component).map_or(&[], Vec::as_slice)
     }
 
     /// The episodes of a component. Their keys and their parts must not be changed.
-    pub(crate) fn of_mut(&mut self, component: Component) -> &mut [Rc<Episode>] {
+    pub(crate) fn of_mut(&mut self, component: Component) -> &mut [Arc<Episode>] {
         self.by_component.get_mut(&component).map_or(&mut [], Vec::as_mut_slice)
     }
 
     /// The episodes of one detail of a component.
     #[inline]
-    pub(crate) fn of_detail(&self, component: Component, detail: Detail) -> &[Rc<Episode>] {
+    pub(crate) fn of_detail(&self, component: Component, detail: Detail) -> &[Arc<Episode>] {
         let episodes = self.of(component);
         let rest = &episodes[episodes.partition_point(|episode| episode.failure.detail < detail)..];
         &rest[..rest.partition_point(|episode| episode.failure.detail == detail)]
     }
 
     /// The episodes that have the key of `failure` in any cluster.
-    pub(crate) fn in_any_cluster(&self, component: Component, failure: &Failure) -> &[Rc<Episode>] {
+    pub(crate) fn in_any_cluster(&self, component: Component, failure: &Failure) -> &[Arc<Episode>] {
         let episodes = self.of(component);
-        let order = |episode: &Rc<Episode>| compare_in_any_cluster(&episode.failure, failure);
+        let order = |episode: &Arc<Episode>| compare_in_any_cluster(&episode.failure, failure);
         let rest = &episodes[episodes.partition_point(|episode| order(episode).is_lt())..];
         &rest[..rest.partition_point(|episode| order(episode).is_eq())]
     }
 
     /// The episode that a failure belongs to.
-    pub(crate) fn get(&self, component: Component, failure: &Failure) -> Option<&Rc<Episode>> {
+    pub(crate) fn get(&self, component: Component, failure: &Failure) -> Option<&Arc<Episode>> {
         let episodes = self.of(component);
         Some(&episodes[search(episodes, failure).ok()?])
     }
 
     /// Removes the episode that a failure belongs to. The list of its component stays, because the caller usually
     /// inserts the episode again right away.
-    pub(crate) fn take(&mut self, component: Component, failure: &Failure) -> Option<Rc<Episode>> {
+    pub(crate) fn take(&mut self, component: Component, failure: &Failure) -> Option<Arc<Episode>> {
         let episodes = self.by_component.get_mut(&component)?;
         let episode = episodes.remove(search(episodes, failure).ok()?);
         self.len -= episode.weight();
@@ -100,7 +100,7 @@ impl EpisodeStore {
         let mut episodes: Vec<_> = std::mem::take(self).by_component.into_values().flatten().collect();
         episodes.order_by(|episode| (episode.failure.last.at.frame, episode.number));
         for mut episode in episodes {
-            let named = Rc::make_mut(&mut episode);
+            let named = Arc::make_mut(&mut episode);
             named.name_topics(names);
             if let Some(earlier) = self.get(named.component, &named.failure) {
                 named.merge(earlier);
@@ -110,7 +110,7 @@ impl EpisodeStore {
     }
 
     /// Adds an episode, or replaces the one with its key.
-    pub(crate) fn insert(&mut self, episode: Rc<Episode>) {
+    pub(crate) fn insert(&mut self, episode: Arc<Episode>) {
         let episodes = self.by_component.entry(episode.component).or_default();
         self.len += episode.weight();
         match search(episodes, &episode.failure) {

@@ -6,7 +6,7 @@
 //! For each snapshot that is being fetched, the incomplete batch is stored. For each response, the first pass stores
 //! the earlier bytes of the batch that it completes, so that later passes show the same.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use foldhash::HashMap;
 use kraft_protocol::decode::records::batch_size;
@@ -56,7 +56,7 @@ pub enum ChunkBeginning {
     /// The start of a batch.
     Batch,
     /// The end of a batch that started in an earlier response. Contains the earlier bytes.
-    BatchEnd(Rc<[u8]>),
+    BatchEnd(Arc<[u8]>),
     /// The end of a large batch that an earlier response has already completed.
     RepeatedBatchEnd,
     /// The middle of a batch that continues after the chunk.

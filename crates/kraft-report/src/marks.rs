@@ -1,7 +1,7 @@
 //! The report as seen from the packets: which frames are evidence for which entry.
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 use kraft_analysis::Analysis;
@@ -86,7 +86,7 @@ pub struct MarkedFrame {
     /// The index of the entry.
     entry: u32,
     /// The fact that the frame shows, in a few words.
-    pub reason: Rc<RedactableText>,
+    pub reason: Arc<RedactableText>,
     /// Whether a check has cited the message in this frame. The Info column then also shows `reason`, because the
     /// summary of the message may be about something else.
     pub is_cited: bool,
@@ -171,20 +171,20 @@ fn marked_frames(
     log: &EvidenceLog,
     analysis: &Analysis,
 ) -> Vec<MarkedFrame> {
-    let words = |reason: &Sentence| Rc::new(build_text(|out| reason.write(&analysis.state().names, out)));
+    let words = |reason: &Sentence| Arc::new(build_text(|out| reason.write(&analysis.state().names, out)));
     let cited = cited_messages(group);
     let mut marked = BTreeMap::new();
     // The first reason for a frame is the most specific one.
-    let mut mark = |frame, reason: &Rc<RedactableText>| {
+    let mut mark = |frame, reason: &Arc<RedactableText>| {
         marked.entry(frame).or_insert_with(|| MarkedFrame {
             frame,
             entry: index,
-            reason: Rc::clone(reason),
+            reason: Arc::clone(reason),
             is_cited: cited.contains(&frame),
         });
     };
     for item in &entry.proof {
-        mark(item.frame, &Rc::new(item.reason.clone()));
+        mark(item.frame, &Arc::new(item.reason.clone()));
     }
 
     let pdus = &analysis.state().capture.pdus;
@@ -213,7 +213,7 @@ fn marked_frames(
     }
     for other in messages.into_iter().filter_map(|pdu| pdus.counterpart_id(pdu)) {
         if let Some(frame) = pdus.frame(other) {
-            mark(frame, &Rc::new(log.describe_counterpart(other, analysis.state())));
+            mark(frame, &Arc::new(log.describe_counterpart(other, analysis.state())));
         }
     }
     marked.into_values().collect()

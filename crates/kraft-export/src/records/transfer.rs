@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::ops::Range;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use kraft_analysis::{Dissection, Pdu};
 use kraft_protocol::bytes::{StructView, WorkBudget};
@@ -51,7 +51,7 @@ pub struct Transfer {
     /// The time of that frame.
     pub(super) time: Timestamp,
     pub(super) direction: RecordDirection,
-    pub(super) client_id: Option<Rc<[u8]>>,
+    pub(super) client_id: Option<Arc<[u8]>>,
     pub(super) client_address: SocketAddr,
     /// The transactional id in a Produce request.
     pub(super) transactional_id: Option<String>,
@@ -84,7 +84,7 @@ pub(super) struct ExportedTopic {
 #[derive(Debug)]
 pub(super) struct PartitionBatches {
     /// The topic, which all its partitions share: a name may have 32 kB.
-    pub(super) topic: Rc<ExportedTopic>,
+    pub(super) topic: Arc<ExportedTopic>,
     pub(super) index: i32,
     pub(super) key: PartitionKey,
     /// The batches as they are on the wire. The last one may be incomplete.
@@ -192,7 +192,7 @@ impl RecordMessage<'_> {
         let id = first.topic.uuid();
         let resolved = target.topic;
         let is_id = resolved.kind() == NameKind::Id && id != Some(METADATA_TOPIC_ID);
-        let name: Rc<[u8]> = match (first.topic.text(), id) {
+        let name: Arc<[u8]> = match (first.topic.text(), id) {
             (Some(text), _) => text.into(),
             (None, Some(METADATA_TOPIC_ID)) => METADATA_TOPIC.into(),
             (None, Some(id)) if is_id => kafka_uuid(id).as_bytes().into(),
@@ -206,13 +206,13 @@ impl RecordMessage<'_> {
             return;
         }
 
-        let topic = Rc::new(ExportedTopic {
+        let topic = Arc::new(ExportedTopic {
             name: String::from_utf8_lossy(&name).into_owned(),
             is_id,
         });
         for entry in with_records {
             transfer.partitions.push(PartitionBatches {
-                topic: Rc::clone(&topic),
+                topic: Arc::clone(&topic),
                 index: entry.index,
                 key: entry.key(),
                 bytes: entry.batches().to_vec(),
@@ -244,7 +244,7 @@ impl Transfer {
         let mut bytes = self.partitions.capacity() * size_of::<PartitionBatches>();
         for of_topic in self
             .partitions
-            .chunk_by(|first, second| Rc::ptr_eq(&first.topic, &second.topic))
+            .chunk_by(|first, second| Arc::ptr_eq(&first.topic, &second.topic))
         {
             bytes += size_of::<ExportedTopic>() + of_topic[0].topic.name.len();
             bytes += of_topic.iter().map(|batches| batches.bytes.len()).sum::<usize>();

@@ -3,7 +3,7 @@
 //! A client that is rejected before its first request has no client id, so these rows do not name clients.
 
 use std::fmt::Write;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use foldhash::HashSet;
 use kraft_diagnosis::{EntryState, FailedConnections, LoggedFinding};
@@ -23,7 +23,7 @@ use crate::rows::{
 struct FailureRow {
     server: Endpoint,
     outcome: Option<&'static str>,
-    headline: Rc<LoggedFinding>,
+    headline: Arc<LoggedFinding>,
     /// What is known about the end of its failures.
     state: EntryState,
     attempts: u32,
@@ -74,7 +74,7 @@ pub(crate) fn section(context: &TableContext) -> TableSection {
         let failure = FailureRow {
             server: *server,
             outcome: episode.failure.outcome,
-            headline: Rc::clone(headline),
+            headline: Arc::clone(headline),
             state: *state,
             attempts: episode.failed_connections,
             period: Period {

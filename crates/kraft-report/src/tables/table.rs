@@ -7,7 +7,7 @@ use crate::selection::TappedPdu;
 
 /// A statistics table. It counts the messages that pass a filter, and shows the state at the end of the capture. A
 /// table neither decodes nor diagnoses anything, so two tables cannot contradict each other.
-pub(crate) trait Table {
+pub(crate) trait Table: Send {
     /// The name in `-z kraft,NAME`.
     fn name(&self) -> &'static str;
 

@@ -1,7 +1,7 @@
 //! Reads the messages between a group coordinator and the members. No other module knows their fields.
 
 use std::hash::BuildHasher;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use foldhash::HashSet;
 use foldhash::quality::FixedState;
@@ -227,7 +227,7 @@ impl<'a> GroupRequest<'a> {
     /// The subscription in a JoinGroup request or in a heartbeat, sorted.
     ///
     /// Returns `None` if the request has none, or if the coordinator resolves a regular expression for the member.
-    pub fn subscribed_topics(&self, names: &NameTable) -> Option<Rc<[Name]>> {
+    pub fn subscribed_topics(&self, names: &NameTable) -> Option<Arc<[Name]>> {
         let intern = |topic| names.intern(NameKind::Topic, topic);
         let mut topics: Vec<Name> = match Body::new(self.view) {
             Body::ConsumerGroupHeartbeatRequest(request) => request.subscribed_topic_names().map(intern).collect(),
@@ -326,7 +326,7 @@ impl<'a> GroupRequest<'a> {
 pub(crate) struct MemberAssignment<'a> {
     pub(crate) member_id: &'a [u8],
     /// The partitions, sorted; `None` if the assignment is not that of a consumer.
-    pub(crate) partitions: Option<Rc<[TopicPartition]>>,
+    pub(crate) partitions: Option<Arc<[TopicPartition]>>,
 }
 
 /// A member that leaves its group.
@@ -368,7 +368,7 @@ pub struct PendingGroupRequest {
     /// The timeouts, which only a joining member sends.
     pub timeouts: MemberTimeouts,
     /// The topics that the member subscribes to, sorted, if the request lists them.
-    pub(crate) subscription: Option<Rc<[Name]>>,
+    pub(crate) subscription: Option<Arc<[Name]>>,
     /// The regular expression that the member subscribes to, if the request has one.
     pub(crate) pattern: Option<Name>,
     /// The generation or the member epoch; `None` unless it is positive.
@@ -434,7 +434,7 @@ impl<'a> GroupResponse<'a> {
 
     /// The partitions that are assigned to the member, sorted. Returns `None` if the response has no such assignment, or
     /// is incomplete.
-    pub fn assigned_partitions(&self, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
+    pub fn assigned_partitions(&self, names: &NameTable) -> Option<Arc<[TopicPartition]>> {
         if !self.is_complete {
             return None;
         }
@@ -491,7 +491,7 @@ pub(crate) fn described_groups<'a>(response: GroupDescriptions<'a>, names: &Name
     groups.filter_map(read_group).collect()
 }
 
-fn described_assignment(member: group_descriptions::Member, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
+fn described_assignment(member: group_descriptions::Member, names: &NameTable) -> Option<Arc<[TopicPartition]>> {
     match member.cast::<consumer_group_describe_response::Member>() {
         Some(member) => sorted_partitions(member.assignment()?.into(), names),
         None => classic_assignment(member.untyped(), member.member_assignment(), names),
@@ -503,16 +503,16 @@ fn classic_assignment(
     parent: StructView,
     bytes: Option<FoundValue>,
     names: &NameTable,
-) -> Option<Rc<[TopicPartition]>> {
+) -> Option<Arc<[TopicPartition]>> {
     if bytes.is_some_and(|bytes| bytes.size() == 0) {
-        return Some(Rc::default());
+        return Some(Arc::default());
     }
     let assignment: ConsumerProtocolAssignment = parent.find_nested()?;
     sorted_partitions(assignment.into(), names)
 }
 
 /// Lists the partitions of all topics in an assignment.
-fn sorted_partitions(assignment: PartitionAssignment, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
+fn sorted_partitions(assignment: PartitionAssignment, names: &NameTable) -> Option<Arc<[TopicPartition]>> {
     let mut all = Vec::new();
     for assigned in assignment.topic_partitions() {
         let id_or_name = assigned.topic_id_field().or(assigned.topic_field())?;

@@ -1,7 +1,7 @@
 //! Reads the messages with which clients bootstrap: what they look up, the addresses of brokers, and the names of topic
 //! ids.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use kraft_protocol::bytes::{FoundValue, StructView};
 use kraft_protocol::decode::requested_keys;
@@ -156,7 +156,7 @@ pub struct BrokerList {
     /// The number of brokers.
     pub count: usize,
     /// An address that several brokers advertise, and their ids.
-    pub shared_address: Option<(Endpoint, Rc<[i32]>)>,
+    pub shared_address: Option<(Endpoint, Arc<[i32]>)>,
 }
 
 impl BrokerList {

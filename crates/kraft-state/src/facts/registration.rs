@@ -1,6 +1,6 @@
 //! Reads BrokerRegistration and BrokerHeartbeat messages (KIP-631).
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use kraft_protocol::bytes::{ByteRange, FoundValue};
 use kraft_protocol::schema::values::{SECURITY_PROTOCOLS, enum_name};
@@ -96,7 +96,7 @@ pub struct Registration {
     /// The log directories.
     pub directories: Directories,
     /// The supported features, up to `MAX_FEATURES`.
-    pub features: Rc<[SupportedFeature]>,
+    pub features: Arc<[SupportedFeature]>,
     /// The id of the first unknown security protocol among the listeners.
     pub unknown_protocol: Option<i64>,
     /// Whether the broker is migrating from ZooKeeper (KIP-866).

@@ -7,9 +7,10 @@ pub(crate) mod rebalance;
 pub(crate) mod update_group;
 pub(crate) mod update_rebalance;
 
-use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{
@@ -49,7 +50,7 @@ pub struct Groups {
     /// The groups, by group id. Only [`Groups::entry`] adds one.
     pub all: BoundedMap<Name, ConsumerGroup, MAX_GROUPS>,
     /// The number of partitions of all groups together. Each [`GroupPartitions`] keeps it up to date.
-    partition_count: Rc<Cell<usize>>,
+    partition_count: Arc<AtomicUsize>,
     /// The number of times that there was no room for a group or partition that only monitoring shows.
     rejected: u64,
     /// The recent commits at each coordinator whose cluster is not known yet.
@@ -65,14 +66,14 @@ impl Groups {
     pub(crate) fn entry(&mut self, name: Name) -> &mut ConsumerGroup {
         self.all.get_or_insert_with(name, || {
             let mut group = ConsumerGroup::default();
-            group.partitions.count_in_all_groups = Rc::clone(&self.partition_count);
+            group.partitions.count_in_all_groups = Arc::clone(&self.partition_count);
             group
         })
     }
 
     /// The number of partitions of all groups together.
     pub fn partition_count(&self) -> usize {
-        self.partition_count.get()
+        self.partition_count.load(Relaxed)
     }
 
     /// Returns whether there is room for a group or partition that is first seen in a description or an OffsetFetch
@@ -156,9 +157,9 @@ pub struct GroupMember {
     pub assigned: Option<(u32, PduRef)>,
     /// The partitions of the member's latest assignment, sorted; `None` if that was not captured. A topic may be the
     /// placeholder of an id.
-    pub partitions: Option<Rc<[TopicPartition]>>,
+    pub partitions: Option<Arc<[TopicPartition]>>,
     /// The topics that the member subscribes to; `None` if they were not captured.
-    pub subscription: Option<Rc<[Name]>>,
+    pub subscription: Option<Arc<[Name]>>,
     /// The regular expression that the coordinator resolves for the member, if one was captured.
     pub pattern: Option<Name>,
     /// The response to the member's first commit, or to its last commit of a higher offset.
@@ -268,7 +269,7 @@ impl GroupMembers {
     pub(crate) fn record_assignment(
         &mut self,
         id: MemberId,
-        partitions: Option<Rc<[TopicPartition]>>,
+        partitions: Option<Arc<[TopicPartition]>>,
         response: Option<PduRef>,
     ) {
         if let Some(member) = self.by_id.get_mut(&id) {
@@ -295,7 +296,7 @@ impl GroupMembers {
     }
 
     /// Records the partitions that a description of the group gives for a member, unless its own assignment was captured.
-    pub(crate) fn record_described(&mut self, id: MemberId, partitions: Rc<[TopicPartition]>) {
+    pub(crate) fn record_described(&mut self, id: MemberId, partitions: Arc<[TopicPartition]>) {
         if let Some(member) = self.by_id.peek_mut(&id).filter(|member| member.assigned.is_none()) {
             member.partitions = Some(partitions);
         }
@@ -868,7 +869,7 @@ impl GroupProgress {
 pub struct GroupPartitions {
     by_partition: BoundedMap<TopicPartition, GroupProgress, MAX_PARTITIONS>,
     /// The number of partitions of this group and all others.
-    count_in_all_groups: Rc<Cell<usize>>,
+    count_in_all_groups: Arc<AtomicUsize>,
 }
 
 impl Drop for GroupPartitions {
@@ -906,7 +907,9 @@ impl GroupPartitions {
     }
 
     fn replace_count(&self, old: usize, new: usize) {
-        self.count_in_all_groups.set(self.count_in_all_groups.get() + new - old);
+        // Only one thread has the state at a time. The counter is atomic so that the state can move to another one.
+        let count = self.count_in_all_groups.load(Relaxed);
+        self.count_in_all_groups.store(count + new - old, Relaxed);
     }
 }
 

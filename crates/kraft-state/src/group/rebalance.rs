@@ -4,7 +4,7 @@
 //! generation. So a rebalance is only *pending* until a response shows that the group is rebalancing.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::rc::Rc;
+use std::sync::Arc;
 
 use kraft_protocol::util::{BoundedMap, Cache, Name, PduId, PduRef, TimeDelta, Timestamp};
 
@@ -79,7 +79,7 @@ pub struct Assignee {
     /// The member that has the partitions.
     pub member: MemberLabel,
     /// The partitions, sorted; `None` if they were not captured, or if the group does not assign partitions.
-    pub partitions: Option<Rc<[TopicPartition]>>,
+    pub partitions: Option<Arc<[TopicPartition]>>,
 }
 
 impl Assignee {

@@ -1,6 +1,6 @@
 //! Updates the history of rebalances. Each function sees the members as they were before the message.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use kraft_protocol::schema::messages::{
     HEARTBEAT_RESPONSE, JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, SYNC_GROUP_RESPONSE,
@@ -211,7 +211,7 @@ pub(crate) fn on_success(
     facts: &Facts,
     request: &PendingGroupRequest,
     response: &GroupResponse,
-    assigned: Option<&Rc<[TopicPartition]>>,
+    assigned: Option<&Arc<[TopicPartition]>>,
     state: &mut State,
 ) {
     match facts.kind.id {
@@ -282,7 +282,7 @@ fn on_join_response(facts: &Facts, request: &PendingGroupRequest, response: &Gro
 fn on_sync_response(
     facts: &Facts,
     request: &PendingGroupRequest,
-    assigned: Option<&Rc<[TopicPartition]>>,
+    assigned: Option<&Arc<[TopicPartition]>>,
     state: &mut State,
 ) {
     let Some(id) = request.member else { return };
@@ -306,7 +306,7 @@ fn on_epoch(
     facts: &Facts,
     request: &PendingGroupRequest,
     response: &GroupResponse,
-    assigned: Option<&Rc<[TopicPartition]>>,
+    assigned: Option<&Arc<[TopicPartition]>>,
     state: &mut State,
 ) {
     let Some(epoch) = response.generation else { return };
@@ -348,7 +348,7 @@ fn on_epoch(
 }
 
 /// Whether `one` has a partition that `other` lacks. Both are sorted. Returns false if either is unknown.
-fn has_more(one: Option<&Rc<[TopicPartition]>>, other: Option<&Rc<[TopicPartition]>>) -> bool {
+fn has_more(one: Option<&Arc<[TopicPartition]>>, other: Option<&Arc<[TopicPartition]>>) -> bool {
     let (Some(one), Some(other)) = (one, other) else {
         return false;
     };
@@ -360,7 +360,7 @@ fn assign(
     group: Name,
     generation: i64,
     id: MemberId,
-    partitions: Option<Rc<[TopicPartition]>>,
+    partitions: Option<Arc<[TopicPartition]>>,
     state: &mut State,
 ) {
     let member = MemberLabel::Client(facts.client);

@@ -13,7 +13,7 @@ pub mod partitions;
 pub mod values;
 pub mod versions;
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use foldhash::HashMap;
 use kraft_protocol::util::{Direction, FindingId, PduRef};
@@ -81,13 +81,13 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 /// Ends the violations that have passed, and lets invalid responses explain the readers that make no progress.
 pub(super) fn at_end(out: &mut Finalizer) {
     metadata::at_end(out);
-    let mut invalid: HashMap<TopicPartition, Rc<Episode>> = HashMap::default();
+    let mut invalid: HashMap<TopicPartition, Arc<Episode>> = HashMap::default();
     for episode in out.engine().episodes().filter(|episode| episode.is_open()) {
         let reaction = episode.failure.symptom.violation;
         if let (Some(PeerReaction::Stalls), Some(target)) = (reaction, episode.failure.attributes.target) {
-            let latest = invalid.entry(target).or_insert_with(|| Rc::clone(episode));
+            let latest = invalid.entry(target).or_insert_with(|| Arc::clone(episode));
             if latest.failure.last.pdu < episode.failure.last.pdu {
-                *latest = Rc::clone(episode);
+                *latest = Arc::clone(episode);
             }
         }
     }

@@ -2,7 +2,7 @@
 //! and Fetch, where full decoding would be too slow.
 
 use std::collections::BTreeSet;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use super::layout::{
     ATTRIBUTES_AT, BASE_SEQUENCE_AT, BASE_TIMESTAMP_AT, CONTROL_BIT, CRC_AT, LAST_OFFSET_DELTA_AT, LOG_OVERHEAD,
@@ -249,7 +249,7 @@ pub(crate) fn take_record<'a>(records: &mut &'a [u8]) -> Option<(RecordDeltas, R
 #[derive(Clone, Debug)]
 pub struct CompressedBatch {
     codec: Codec,
-    records: Rc<[u8]>,
+    records: Arc<[u8]>,
 }
 
 impl CompressedBatch {

@@ -8,7 +8,7 @@ use std::fmt::{self, Display, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::num::NonZeroU32;
 use std::ops::{Deref, Range};
-use std::rc::Rc;
+use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 
@@ -159,8 +159,8 @@ pub struct NameTable {
 #[derive(Debug, Default)]
 struct Interner {
     /// The names, indexed by number.
-    names: Vec<Rc<[u8]>>,
-    numbers: HashMap<Rc<[u8]>, usize>,
+    names: Vec<Arc<[u8]>>,
+    numbers: HashMap<Arc<[u8]>, usize>,
     /// The result of the last lookup. The next lookup is often for the same name.
     last: usize,
     total_bytes: usize,
@@ -188,9 +188,9 @@ impl Interner {
             return MAX_NAMES;
         }
 
-        let name: Rc<[u8]> = bytes.into();
+        let name: Arc<[u8]> = bytes.into();
         self.total_bytes += bytes.len();
-        self.names.push(Rc::clone(&name));
+        self.names.push(Arc::clone(&name));
         // If the same text is added again for another cluster, a lookup still returns its first number.
         self.numbers.entry(name).or_insert(number);
         number
@@ -276,7 +276,7 @@ impl NameTable {
     }
 
     /// Returns the bytes of a name. They are empty if the name is not [known](Name::is_known).
-    pub fn bytes(&self, name: Name) -> Rc<[u8]> {
+    pub fn bytes(&self, name: Name) -> Arc<[u8]> {
         self.with_bytes(name, |bytes| bytes.cloned().unwrap_or_default())
     }
 
@@ -318,7 +318,7 @@ impl NameTable {
         self.with_bytes(name, |stored| stored.is_some_and(|stored| **stored == *bytes))
     }
 
-    fn with_bytes<T>(&self, name: Name, read: impl FnOnce(Option<&Rc<[u8]>>) -> T) -> T {
+    fn with_bytes<T>(&self, name: Name, read: impl FnOnce(Option<&Arc<[u8]>>) -> T) -> T {
         let interners = self.interners.borrow();
         read(interners[name.kind() as usize].names.get(name.number()))
     }
@@ -329,7 +329,7 @@ impl NameTable {
     }
 
     /// The name that a message, or else the user, has given to a topic id.
-    pub fn topic_text(&self, id: [u8; 16]) -> Option<Rc<[u8]>> {
+    pub fn topic_text(&self, id: [u8; 16]) -> Option<Arc<[u8]>> {
         match self.topic_name(id) {
             Some((name, _)) => Some(self.bytes(name)),
             None => self.listed_topics.get(id),

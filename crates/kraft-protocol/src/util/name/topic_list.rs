@@ -1,7 +1,7 @@
 //! Reads the names of topic ids from the output of `kafka-topics.sh --describe` (Kafka's `TopicCommand`).
 
 use std::path::Path;
-use std::rc::Rc;
+use std::sync::Arc;
 use std::{fs, io};
 
 use data_encoding::BASE64URL_NOPAD;
@@ -9,7 +9,7 @@ use foldhash::HashMap;
 
 /// The names that the user has given for topic ids.
 #[derive(Clone, Debug, Default)]
-pub struct TopicList(HashMap<[u8; 16], Rc<[u8]>>);
+pub struct TopicList(HashMap<[u8; 16], Arc<[u8]>>);
 
 impl TopicList {
     /// Adds the topics of a file with lines such as `Topic: orders  TopicId: 3iGUV1m1HTdSD1vw6s_3qA`. Other lines are ignored.
@@ -57,7 +57,7 @@ impl TopicList {
     }
 
     /// The name of a topic id; `None` if it is not listed.
-    pub fn get(&self, id: [u8; 16]) -> Option<Rc<[u8]>> {
+    pub fn get(&self, id: [u8; 16]) -> Option<Arc<[u8]>> {
         self.0.get(&id).cloned()
     }
 }
