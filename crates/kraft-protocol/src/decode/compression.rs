@@ -14,7 +14,7 @@ use flate2::bufread::GzDecoder;
 use lz4_flex::block::DecompressError as Lz4Error;
 use twox_hash::XxHash32;
 use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode;
-use zstd::zstd_safe::{DCtx, DParameter, InBuffer, OutBuffer};
+use zstd::zstd_safe::{DCtx, DParameter, InBuffer, OutBuffer, ResetDirective};
 
 use crate::bytes::WorkBudget;
 
@@ -463,6 +463,11 @@ fn decompress_zstd_frame(input: &[u8], at: usize, output: &mut BoundedOutput) ->
     /// The maximum output of a block (RFC 8878, section 3.1.1.2.4).
     const MAX_BLOCK_SIZE: usize = 128 << 10;
 
+    thread_local! {
+        /// A new decoder asks the CPU for its features, which is slow in a virtual machine.
+        static DECODER: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
+    }
+
     let frame = &input[at..];
     let blocks = count_zstd_blocks(frame);
     output.spend_parts(1 + blocks)?;
@@ -472,7 +477,7 @@ fn decompress_zstd_frame(input: &[u8], at: usize, output: &mut BoundedOutput) ->
     let start = output.bytes.len();
     output.make_room(capacity);
     let mut target = OutBuffer::around(&mut output.bytes[start..]);
-    let result = read_zstd_frame(frame, &mut target);
+    let result = DECODER.with_borrow_mut(|decoder| read_zstd_frame(frame, &mut target, decoder));
     let end = start + target.pos();
     output.bytes.truncate(end);
     // An encoder fills all blocks but the last two.
@@ -488,15 +493,18 @@ fn decompress_zstd_frame(input: &[u8], at: usize, output: &mut BoundedOutput) ->
 
 /// Decompresses the frame at the start of `bytes` into `target`, and returns the compressed size of the frame.
 /// Fails with `LimitReached` if a block, or the content size in the header, does not fit into `target`.
-fn read_zstd_frame(bytes: &[u8], target: &mut OutBuffer<[u8]>) -> Result<usize, DecompressOutcome> {
+fn read_zstd_frame(bytes: &[u8], target: &mut OutBuffer<[u8]>, decoder: &mut DCtx) -> Result<usize, DecompressOutcome> {
     /// The library's functions return the negative of an error code.
     const TARGET_FULL: usize = (ZSTD_ErrorCode::ZSTD_error_dstSize_tooSmall as usize).wrapping_neg();
 
-    let mut decoder = DCtx::create();
+    // The last frame may have ended with an error.
+    decoder
+        .reset(ResetDirective::SessionOnly)
+        .expect("a session can always be reset");
     // Otherwise, the library allocates the window that the frame asks for, and fills it regardless of the size of `target`.
     decoder
         .set_parameter(DParameter::StableOutBuffer(true))
-        .expect("a new decoder accepts the parameter");
+        .expect("the parameter is accepted before a frame");
 
     // A call that fails does not say what it has written. So each call gets only what the library asks for: one block.
     let mut at = 0;

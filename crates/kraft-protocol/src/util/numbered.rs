@@ -4,6 +4,7 @@ use std::cell::Cell;
 
 /// The maximum number of values for which an eviction reserves room. Of the many PDUs, only a few are kept.
 const MAX_RESERVED: usize = 16_384;
+const CACHED_SEARCHES: usize = 1024;
 
 /// Values that are numbered in insertion order. The Wireshark plugin keeps all of them, because the user may look at
 /// any packet again. The offline reader [retains](NumberedList::retain) only those that it still needs; their numbers
@@ -12,8 +13,9 @@ const MAX_RESERVED: usize = 16_384;
 pub struct NumberedList<T> {
     /// The values that survived the last `retain`, sorted by number.
     retained: Vec<(u32, T)>,
-    /// The result of the last search in `retained`. One packet looks up its connection dozens of times.
-    last_found: Cell<usize>,
+    /// The results of recent searches in `retained`, by the low bits of the number. One packet looks up its connection dozens of
+    /// times, and the same connections take turns.
+    last_found: Box<[Cell<u32>; CACHED_SEARCHES]>,
     /// The number of `recent[0]`.
     first_recent: u32,
     /// The values added since the last `retain`, numbered consecutively.
@@ -24,7 +26,7 @@ impl<T> Default for NumberedList<T> {
     fn default() -> Self {
         NumberedList {
             retained: Vec::new(),
-            last_found: Cell::new(0),
+            last_found: Box::new([const { Cell::new(0) }; CACHED_SEARCHES]),
             first_recent: 0,
             recent: Vec::new(),
         }
@@ -69,17 +71,23 @@ impl<T> NumberedList<T> {
         Some(&mut self.retained[index].1)
     }
 
-    #[inline(never)]
+    #[inline]
     fn retained_index(&self, number: u32) -> Option<usize> {
-        let last_found = self.last_found.get();
-        if self.retained.get(last_found).is_some_and(|(found, _)| *found == number) {
-            return Some(last_found);
+        let cached = &self.last_found[number as usize % CACHED_SEARCHES];
+        let index = cached.get() as usize;
+        if self.retained.get(index).is_some_and(|(found, _)| *found == number) {
+            return Some(index);
         }
+        self.search(number, cached)
+    }
+
+    #[cold]
+    fn search(&self, number: u32, cached: &Cell<u32>) -> Option<usize> {
         let index = self
             .retained
             .binary_search_by_key(&number, |(number, _)| *number)
             .ok()?;
-        self.last_found.set(index);
+        cached.set(index as u32);
         Some(index)
     }
 
