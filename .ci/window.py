@@ -6,6 +6,7 @@ With KRAFT_SCREENS=FOLDER, each test leaves a screenshot there; that needs image
 """
 
 import csv
+import functools
 import os
 import re
 import shutil
@@ -23,6 +24,7 @@ NOBODY = 65534
 # As root, Wireshark ignores personal plugins.
 AS_USER = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"] if os.geteuid() == 0 else []
 TITLE = "Diagnosis"
+WHILE_LOADING = "Wireshark Network Analyzer"  # the title of the main window
 BUTTONS = ["Previous problem", "Next problem", "Show packets", "Refresh", "Mask", "Copy", "Save HTML"]
 TWO_BROKERS = "Two brokers have node.id 1: 127.0.0.1:19092 and 127.0.0.1:19094."
 CAPTURES = {
@@ -38,6 +40,32 @@ DUPLICATE_EVIDENCE = [92, 93, 95, 96, 122, 123, 152, 153, 182, 183, 212, 213]
 JOIN_REQUEST = 36
 FETCH_REQUEST = 56
 FETCH_RESPONSE = 62
+# With this many requests and responses, `long_capture` takes several seconds to load.
+EXCHANGES = 700_000
+
+
+@functools.cache
+def long_capture(exchanges=EXCHANGES):
+    """The capture "duplicate", after a client that has sent many ApiVersions requests to an unrelated broker."""
+    recorded = (ROOT / "captures" / CAPTURES["duplicate"]).read_bytes()
+    seconds, = struct.unpack_from("<I", recorded, 24)
+    client, broker = (bytes([192, 0, 2, 1]), 50_000), (bytes([192, 0, 2, 2]), 9092)
+    sent = {client: 1, broker: 1}
+
+    def frame(source, destination, message):
+        payload = struct.pack(">i", len(message)) + message
+        ethernet = bytes(12) + b"\x08\x00"
+        ip = struct.pack(">BxH4xBB2x4s4s", 0x45, 40 + len(payload), 64, 6, source[0], destination[0])
+        tcp = struct.pack(">HHIIBBH4x", source[1], destination[1], sent[source], sent[destination], 0x50, 0x18, 65_000)
+        sent[source] += len(payload)
+        packet = ethernet + ip + tcp + payload
+        return struct.pack("<4I", seconds - 1, 0, len(packet), len(packet)) + packet
+
+    frames = []
+    for correlation_id in range(exchanges):
+        frames.append(frame(client, broker, struct.pack(">hhih", 18, 0, correlation_id, 4) + b"busy"))
+        frames.append(frame(broker, client, struct.pack(">ihi", correlation_id, 0, 0)))
+    return recorded[:24] + b"".join(frames) + recorded[24:]
 
 
 class Window(unittest.TestCase):
@@ -405,24 +433,108 @@ class Window(unittest.TestCase):
         self.press("Wireshark Network Analyzer", "ctrl+q")
         self.assertEqual(self.wireshark.wait(60), 0)
 
+    def launch_with_log(self, *arguments):
+        (self.home / "log").touch()
+        (self.home / "log").chmod(0o666)
+        self.launch("--log-level", "info", "--log-file", "log", *arguments)
+
+    def loads(self):
+        """For each first pass that has ended: the number of batched messages, that of batches, and whether there were errors."""
+        line = r"(\d+) messages were analyzed in (\d+) batches\..* Errors so far: (\w+)"
+        return re.findall(line, (self.home / "log").read_text())
+
+    def has_worker(self):
+        """Whether the plugin's second thread exists."""
+        names = Path(f"/proc/{self.wireshark.pid}/task").glob("*/comm")
+        return "kraft" in self.tool("cat", *names).split()
+
+    def start_long_load(self):
+        """Opens a file that takes several seconds to load."""
+        (self.home / "long.pcap").write_bytes(long_capture())
+        self.launch_with_log("-r", "long.pcap")
+        self.until("the worker", self.has_worker)
+
+    def quit(self, title):
+        """Wireshark refuses to quit while it reads the packets for a window."""
+
+        def has_ended():
+            if self.find(title):
+                self.press(title, "ctrl+q")
+            time.sleep(2)
+            return self.wireshark.poll() is not None
+
+        self.until("the end", has_ended)
+        self.assertEqual(self.wireshark.poll(), 0)
+
+    def test_a_load_is_stopped_and_then_repeated(self):
+        self.start_long_load()
+        # The place of the Stop button in the status bar depends on the font.
+        for x in range(280, 400, 10):
+            self.tool("xdotool", "mousemove", str(x), "789", "click", "1")
+        [(messages, _, _)] = self.until("the end of the load", self.loads)
+        self.assertLess(int(messages), 2 * EXCHANGES)
+        self.assertFalse(self.has_worker())
+        # A message box without a title says that packets were discarded.
+        self.tool("xdotool", "sleep", "2", "mousemove", "720", "400", "click", "1", "key", "Return")
+        self.press("long.pcap", "ctrl+r")
+        self.until("the reload", lambda: self.loads()[1:])
+        self.open_diagnosis("long.pcap")
+        self.copied(TWO_BROKERS)
+        self.quit("long.pcap")
+
+    def test_it_survives_close_reload_and_quit_during_a_load(self):
+        self.start_long_load()
+        self.press(WHILE_LOADING, "ctrl+w", "ctrl+r", "ctrl+q")
+        self.assertEqual(self.loads(), [], "the load has ended before the keys")
+        # Wireshark refuses all three while it reads.
+        self.open_diagnosis("long.pcap")
+        self.copied(TWO_BROKERS)
+        self.assertFalse(self.has_worker())
+        self.quit("long.pcap")
+
+    def test_a_preference_is_changed_during_a_load(self):
+        (self.home / ".config/wireshark/preferences").write_text("kraft.analyze: FALSE\n")
+        self.start_long_load()
+        self.press(WHILE_LOADING, "ctrl+shift+a")
+        self.press("Configuration Profiles", "Up", "Return")
+        messages, _, _ = self.until("the end of the load", self.loads)[0]
+        self.assertLess(int(messages), 2 * EXCHANGES, "Wireshark starts again")
+        self.open_diagnosis("long.pcap")
+        self.copied("kraft.analyze")
+        self.quit("long.pcap")
+
+    def test_a_live_capture_goes_on_after_a_redissection_with_the_worker(self):
+        capture = long_capture(exchanges=20_000)
+        pipe = self.enterContext(open(self.home / "live", "r+b", buffering=0))
+        self.launch("-k", "-i", "./live", "-o", "gui.ask_unsaved:FALSE")
+        rest = len((self.home / "duplicate.pcap").read_bytes()) - 12_000
+        pipe.write(capture[:-rest])
+        self.open_diagnosis("live")
+        self.copied("No problems detected")
+        self.press(TITLE, "Escape")
+        # To ignore a packet, Wireshark dissects all others again.
+        self.press("live", "shift")
+        self.tool("xdotool", "mousemove", "100", "122", "click", "1")
+        self.press("live", "Home", "ctrl+d")
+        self.until("the worker", self.has_worker)
+        pipe.write(capture[-rest:])
+        self.open_diagnosis("live")
+        self.copied(TWO_BROKERS)
+        self.assertTrue(self.has_worker())
+        self.quit("live")
+
     def test_a_file_is_loaded_in_batches_and_keeps_its_severity(self):
         # The frames in the last megabyte are not batched, so this appends empty ones.
         capture = self.home / "duplicate.pcap"
         recorded = capture.read_bytes()
         seconds, = struct.unpack_from("<I", recorded, 24)
         capture.write_bytes(recorded + (struct.pack("<4I", seconds + 60, 0, 60_000, 60_000) + bytes(60_000)) * 20)
-        log = self.home / "log"
-        self.launch("--log-level", "info", "--log-file", log, "-r", "duplicate.pcap")
-        self.until("the log", log.exists)
-
-        def loads():
-            return re.findall(r"(\d+) messages were analyzed in (\d+) batches. Errors so far: (\w+)", log.read_text())
-
-        [(messages, batches, has_errors)] = self.until("the end of the load", loads)
+        self.launch_with_log("-r", "duplicate.pcap")
+        [(messages, batches, has_errors)] = self.until("the end of the load", self.loads)
         self.assertGreater(int(messages), 2 * int(batches))
         self.assertEqual(has_errors, "yes")
         self.press("duplicate.pcap", "ctrl+r")
-        self.assertEqual(self.until("the reload", lambda: loads()[1:]), loads()[:1])
+        self.assertEqual(self.until("the reload", lambda: self.loads()[1:]), self.loads()[:1])
         self.open_diagnosis("duplicate.pcap")
         self.copied(TWO_BROKERS)
 

@@ -11,7 +11,8 @@ use kraft_protocol::util::{ConnectionId, FrameRef};
 
 use super::convert::{byte_slice, connection_id, nonzero, sender_side};
 use super::panics::catch_panic;
-use super::plugin::{Plugin, with_plugin};
+use super::plugin::Plugin;
+use super::session::with_plugin;
 use super::sys;
 
 /// Adds a connection. Returns its number plus 1, because 0 means "no connection". Sets the sender of `packet` to its side

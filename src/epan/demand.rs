@@ -15,8 +15,8 @@ use kraft_state::Frontend;
 
 use super::command_line::TsharkOptions;
 use super::panics::catch_panic;
-use super::plugin::{closed_sessions, with_plugin};
 use super::registry::{HeaderField, registry};
+use super::session::{closed_sessions, with_plugin};
 use super::sys;
 
 /// The options of this process; `None` unless it is tshark.

@@ -17,10 +17,11 @@ use super::convert::byte_slice;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::late_fields::warn_of_missing_fields;
 use super::panics::{catch_panic, panic_for_test};
-use super::plugin::{Plugin, with_plugin, without_running_queue};
+use super::plugin::Plugin;
 use super::proto_tree::{Packet, TextBuffer};
 use super::registry::{INTERNAL_ERROR, registry};
 use super::request_frames::RequestFrames;
+use super::session::{with_plugin, with_session};
 use super::{demand, paint, sys};
 
 /// The split of a segment that starts with a PDU.
@@ -136,20 +137,24 @@ extern "C" fn kraft_is_datum_referenced() -> c_int {
 /// The number in the file of the frame that Wireshark shows as `shown`. `offset` is its file offset.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_number_in_file(shown: u32, offset: i64, is_first_pass: c_int) -> u32 {
-    let in_file = without_running_queue(|plugin| {
+    let in_file = with_session(|session| {
         if is_first_pass != 0 {
-            plugin.frames.visit(shown, offset)
+            session.frames().visit(shown, offset)
         } else {
-            plugin.frames.revisit(shown)
+            session.frames().revisit(shown)
         }
     });
     in_file.unwrap_or(shown)
 }
 
-/// Records a frame of any protocol in the first pass.
+/// Records a frame of any protocol in the first pass, unless it was offered to the queue.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_on_frame(frame: sys::kraft_frame_time) {
-    with_plugin(|plugin| plugin.analysis.on_frame(frame.frame_ref(), frame.capture_start()));
+    with_session(|session| {
+        session.queue.forget_positions();
+        let analysis = &mut session.plugin().analysis;
+        analysis.on_frame(frame.frame_ref(), frame.capture_start());
+    });
 }
 
 /// Whether a frame has findings about its connection.
@@ -370,8 +375,9 @@ unsafe extern "C" fn kraft_paint(packet: *mut sys::kraft_pdu) {
         panic_for_test(pdu.captured, b"panic in paint");
     });
     if result.is_none() {
+        let text = TextBuffer::default();
         // SAFETY: as the caller promises. The `Packet` is dropped within this call.
-        catch_panic(|| paint::paint_failure(&unsafe { Packet::new(packet, &TextBuffer::default()) }));
+        catch_panic(|| paint::paint_failure(&unsafe { Packet::new(packet, &text) }));
     }
 }
 

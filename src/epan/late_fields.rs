@@ -16,8 +16,9 @@ use kraft_state::State;
 
 use super::command_line::TsharkOptions;
 use super::demand::{TSHARK, warn};
-use super::plugin::{Plugin, with_plugin};
+use super::plugin::Plugin;
 use super::registry::HeaderField;
+use super::session::with_plugin;
 
 /// What a field needs of later packets.
 #[derive(Clone, Copy, PartialEq)]

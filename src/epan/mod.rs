@@ -5,7 +5,7 @@
 //! CONTRIBUTING.md lists the places that depend on epan's internals, under "Add a Wireshark version".
 //!
 //! Errors never cross the boundary between the languages. Each function that C calls catches panics, with
-//! `with_plugin` or `catch_panic`. Each function that Rust calls catches epan's exceptions, unless it has none.
+//! `with_plugin`, `with_session` or `catch_panic`. Each function that Rust calls catches epan's exceptions, unless it has none.
 //!
 //! A PDU is processed like this:
 //!
@@ -52,7 +52,9 @@ mod register;
 mod registry;
 mod request_frames;
 mod rich_text;
+mod session;
 mod sys;
 mod tables;
 mod tap;
 mod window;
+mod worker;

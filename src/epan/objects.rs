@@ -2,7 +2,8 @@
 
 use std::ffi::{CString, c_void};
 
-use super::plugin::{Plugin, with_plugin};
+use super::plugin::Plugin;
+use super::session::with_plugin;
 use super::{demand, sys};
 
 /// Stores the batches of the PDU that `kraft_decode` has dissected last.

@@ -1,16 +1,14 @@
-//! The global state of the plugin, which lives between calls from epan.
+//! The state of the plugin, which lives between calls from epan.
 
-use std::cell::RefCell;
-use std::ffi::c_int;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::ptr;
 
-use kraft_analysis::{Analysis, Dissection, Pass, Pdu, Queue, QueuedInput, QueuedPayload};
+use kraft_analysis::{Analysis, Batch, Dissection, Pass, Pdu, QueuedInput, QueuedPayload};
 use kraft_net::{Segment, Side, TcpHeader};
-use kraft_protocol::bytes::Tape;
+use kraft_protocol::bytes::{ExpertInfo, Tape};
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::decode::datum::DatumDecoder;
 use kraft_protocol::util::{ConnectionId, FrameRef};
-use kraft_report::{EvidenceLog, Marks, TappedPdu, Taps};
+use kraft_report::{EvidenceLog, Marks, TapId, TappedPdu, Taps};
 
 use super::diagnosis::DiagnosisWindow;
 use super::exports::Exports;
@@ -18,18 +16,16 @@ use super::frames::{Fingerprints, FrameNumbers};
 use super::object_list::ObjectList;
 use super::panics::{catch_panic, panic_for_test};
 use super::proto_tree::TextBuffer;
-use super::registry::{INTERNAL_ERROR, RegisteredExpert, keep_worst};
+use super::registry::INTERNAL_ERROR;
 use super::request_frames::RequestFrames;
 use super::sys;
 
-/// The state of the open capture file, and the result of the last dissection.
+/// The state of the open capture file, and the result of the last dissection. It has no pointers of epan, so it is `Send`.
 #[derive(Default)]
 pub(super) struct Plugin {
     pub(super) analysis: Analysis,
-    /// The input that the analysis has not seen yet. It is empty inside [`with_plugin`].
-    pub(super) queue: Queue,
-    /// The most severe expert item of queued input, until the shim passes its severity to Wireshark.
-    pub(super) worst_queued_expert: Option<RegisteredExpert>,
+    /// The kinds of expert items that queued input has led to, until the shim passes the highest severity to Wireshark.
+    pub(super) queued_experts: Vec<&'static ExpertInfo>,
     /// What has passed through the queue, for Wireshark's log.
     pub(super) batch_counts: sys::kraft_batch_counts,
     /// The last frame with a segment in the first pass.
@@ -142,8 +138,6 @@ impl Plugin {
     /// keeps it as evidence.
     pub(super) fn tap(&mut self, pdu: &Pdu, is_first_pass: bool) {
         let Some(dissection) = &self.dissection else { return };
-        self.exports
-            .on_pdu(dissection, pdu, is_first_pass, &self.tape, &self.analysis);
         if !self.analysis.engine().depth.diagnoses() {
             return;
         }
@@ -155,29 +149,28 @@ impl Plugin {
         }
     }
 
-    /// Passes the queued input to the analysis. A panic only costs one input.
+    /// Passes queued input to the analysis. A panic only costs one input. This may run on the worker, so it must not call epan.
     #[inline(never)]
-    fn run_queue(&mut self) {
-        let mut queue = std::mem::take(&mut self.queue);
-        for input in queue.inputs() {
+    pub(super) fn run_batch(&mut self, batch: &Batch) {
+        for input in &batch.inputs {
             catch_panic(|| match input {
+                QueuedInput::Header(header, _) if self.analysis.ignores_segment(header) => {}
                 QueuedInput::Header(header, frame) => {
                     self.on_tcp_segment(header, *frame);
                     self.analysis.survey_segment(&[]);
                 }
-                QueuedInput::Payload(payload) => self.run_payload(payload, &queue.segment_of(payload)),
+                QueuedInput::Payload(payload) => self.run_payload(payload, &batch.segment_of(payload)),
                 QueuedInput::FrameEnd(at, capture_start) => {
                     self.analysis.on_frame(*at, *capture_start);
-                    let findings = self.analysis.engine().log.items_in(at.frame);
-                    keep_worst(
-                        findings.iter().map(|finding| &finding.rule.info),
-                        &mut self.worst_queued_expert,
-                    );
+                    for finding in self.analysis.engine().log.items_in(at.frame) {
+                        add_once(&finding.rule.info, &mut self.queued_experts);
+                    }
+                }
+                QueuedInput::Tapped { tap, frame } => {
+                    self.taps.on_filter_match(TapId::whole(*tap), *frame, &self.analysis);
                 }
             });
         }
-        queue.clear();
-        self.queue = queue;
         self.batch_counts.batches += 1;
     }
 
@@ -204,74 +197,21 @@ impl Plugin {
             };
             self.dissect(&pdu, Pass::First);
             catch_panic(|| self.tap(&pdu, true));
-            let worst = &mut self.worst_queued_expert;
             match &self.dissection {
                 Some(dissection) => {
-                    let annotated = self.analysis.annotate(dissection, &pdu, &self.tape);
-                    keep_worst(annotated.expert_infos(), worst);
+                    for info in self.analysis.annotate(dissection, &pdu, &self.tape).expert_infos() {
+                        add_once(info, &mut self.queued_experts);
+                    }
                 }
-                None => keep_worst([&INTERNAL_ERROR], worst),
+                None => add_once(&INTERNAL_ERROR, &mut self.queued_experts),
             }
             self.batch_counts.messages += 1;
         }
     }
-
-    /// Creates the state on the heap. Otherwise, each entry point would reserve room for it on the stack.
-    #[cold]
-    #[inline(never)]
-    fn boxed() -> Box<Plugin> {
-        Box::default()
-    }
 }
 
-struct PluginCell(RefCell<Option<Box<Plugin>>>);
-
-// SAFETY: epan opens, dissects and closes files in a single thread, and the plugin starts no others.
-unsafe impl Sync for PluginCell {}
-
-static PLUGIN: PluginCell = PluginCell(RefCell::new(None));
-
-/// Runs the body of an entry point with the state of the plugin, which is created if necessary. The analysis first gets
-/// all queued input. Returns `None` if the body panics, or if another entry point is running.
-#[inline]
-pub(super) fn with_plugin<T>(body: impl FnOnce(&mut Plugin) -> T) -> Option<T> {
-    without_running_queue(|plugin| {
-        if !plugin.queue.inputs().is_empty() {
-            plugin.run_queue();
-        }
-        body(plugin)
-    })
-}
-
-/// Like [`with_plugin`], for an entry point that needs no result of the analysis.
-#[inline]
-pub(super) fn without_running_queue<T>(body: impl FnOnce(&mut Plugin) -> T) -> Option<T> {
-    catch_panic(|| body(PLUGIN.0.borrow_mut().get_or_insert_with(Plugin::boxed)))
-}
-
-static CLOSED_SESSIONS: AtomicU64 = AtomicU64::new(0);
-
-/// The number of epan sessions that have ended and had at least one frame. In a live capture, tshark also ends a
-/// session before the first frame, which does not count.
-pub(super) fn closed_sessions() -> u64 {
-    CLOSED_SESSIONS.load(Ordering::Relaxed)
-}
-
-/// Frees the state when the capture file is closed. The exports that tshark has not finished go on in its next session,
-/// and so do the marks if `keeps_marks` is set.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_file_closed(keeps_marks: c_int) {
-    let exports = catch_panic(|| {
-        let closed = *PLUGIN.0.take()?;
-        if closed.analysis.state().capture.coverage.frames > 0 {
-            CLOSED_SESSIONS.fetch_add(1, Ordering::Relaxed);
-        }
-        if keeps_marks != 0 {
-            with_plugin(|plugin| plugin.marks = closed.marks);
-        }
-        closed.exports.for_next_session(closed.analysis.state())
-    });
-    if let Some(exports) = exports.flatten() {
-        with_plugin(|plugin| plugin.exports = exports);
+fn add_once(info: &'static ExpertInfo, infos: &mut Vec<&'static ExpertInfo>) {
+    if !infos.iter().any(|known| ptr::eq(*known, info)) {
+        infos.push(info);
     }
 }

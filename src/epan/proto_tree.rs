@@ -16,7 +16,6 @@
 use std::cell::{RefCell, RefMut};
 use std::ffi::{CStr, c_int};
 use std::ops::Deref;
-use std::rc::Rc;
 
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::{FilterId, FilterValue};
@@ -29,12 +28,12 @@ use super::sys;
 pub(super) const MAX_LABEL_LEN: usize = sys::ITEM_LABEL_LENGTH as usize;
 
 /// The buffer in which texts are passed to epan. It is reused, to avoid an allocation for each item.
-pub(super) type TextBuffer = Rc<RefCell<String>>;
+pub(super) type TextBuffer = RefCell<String>;
 
 /// The PDU or frame that is being painted. Dereferences to the shim's struct, which says what is needed.
 pub(super) struct Packet<'p> {
     raw: &'p sys::kraft_pdu,
-    text: TextBuffer,
+    text: &'p TextBuffer,
     pub(super) registry: &'static Registry,
 }
 
@@ -49,11 +48,11 @@ impl Deref for Packet<'_> {
 impl<'p> Packet<'p> {
     /// # Safety
     /// `raw` must be [paintable](super#pointers-from-c), and the result must be dropped before the call from C returns.
-    pub(super) unsafe fn new(raw: *const sys::kraft_pdu, text: &TextBuffer) -> Packet<'p> {
+    pub(super) unsafe fn new(raw: *const sys::kraft_pdu, text: &'p TextBuffer) -> Packet<'p> {
         Packet {
             // SAFETY: as the caller promises.
             raw: unsafe { &*raw },
-            text: Rc::clone(text),
+            text,
             registry: registry().expect("epan registers before it dissects"),
         }
     }

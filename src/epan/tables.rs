@@ -14,6 +14,7 @@ use std::ptr;
 use std::sync::{Mutex, OnceLock};
 
 use kraft_analysis::Analysis;
+use kraft_analysis::QueuedInput;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::datum::DatumDecoder;
 use kraft_report::not_read::describe_analysis_off;
@@ -26,8 +27,9 @@ use super::command_line::EXPORTS;
 use super::grid::{self, add_message};
 use super::option_arguments::OptionArguments;
 use super::panics::catch_panic;
-use super::plugin::{Plugin, with_plugin};
+use super::plugin::Plugin;
 use super::registry::INTERNAL_ERROR;
+use super::session::{with_plugin, with_session};
 use super::{demand, sys};
 
 /// The tap of each table that the shim has, in the order of their registration.
@@ -121,14 +123,21 @@ fn tap_of(table: u32) -> TapId {
     TABLE_TAPS.get().expect("the tables are registered")[table as usize]
 }
 
-/// Passes the PDU that `kraft_decode` has dissected last to [`Plugin::tap`].
+/// Passes the PDU that `kraft_decode` has dissected last to the exports, and to [`Plugin::tap`].
 ///
 /// # Safety
 /// `packet` must be [readable](super#pointers-from-c).
 #[unsafe(no_mangle)]
 unsafe extern "C" fn kraft_tap_pdu(packet: *const sys::kraft_pdu) {
-    // SAFETY: as the caller promises.
-    with_plugin(|plugin| unsafe { plugin.tap(&(*packet).as_pdu(), (*packet).first_pass != 0) });
+    with_plugin(|plugin| {
+        // SAFETY: as the caller promises.
+        let (pdu, is_first_pass) = unsafe { ((*packet).as_pdu(), (*packet).first_pass != 0) };
+        let Some(dissection) = &plugin.dissection else { return };
+        plugin
+            .exports
+            .on_pdu(dissection, &pdu, is_first_pass, &plugin.tape, &plugin.analysis);
+        plugin.tap(&pdu, is_first_pass);
+    });
 }
 
 /// Counts a frame that has matched the filter of a table.
@@ -137,11 +146,18 @@ extern "C" fn kraft_table_packet(table: u32, frame: u32) {
     with_plugin(|plugin| plugin.taps.on_filter_match(tap_of(table), frame, &plugin.analysis));
 }
 
-/// Counts a frame that has matched the filter of a report.
+/// Counts a frame that has matched the filter of a report or table that tshark prints.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_report_packet(tap: u32, frame: u32) {
-    let id = TapId::whole(tap as usize);
-    with_plugin(|plugin| plugin.taps.on_filter_match(id, frame, &plugin.analysis));
+    let tap = tap as usize;
+    with_session(|session| {
+        if session.is_behind() {
+            session.queue.batch.inputs.push(QueuedInput::Tapped { tap, frame });
+        } else {
+            let plugin = session.plugin();
+            plugin.taps.on_filter_match(TapId::whole(tap), frame, &plugin.analysis);
+        }
+    });
 }
 
 /// Shows the rows of a table, if a packet has matched its filter.

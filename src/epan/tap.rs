@@ -16,8 +16,8 @@ use kraft_state::CopyStatus;
 
 use super::demand::warn_in_tshark;
 use super::panics::catch_panic;
-use super::plugin::with_plugin;
 use super::proto_tree::nstime;
+use super::session::with_plugin;
 use super::sys;
 
 /// The row above those of the APIs.

@@ -7,7 +7,7 @@ use std::ptr;
 use kraft_report::{DIAGNOSIS_TAP, Tap, TapId};
 
 use super::diagnosis::NO_VIEW;
-use super::plugin::with_plugin;
+use super::session::with_plugin;
 use super::sys;
 
 const TAP: TapId = TapId::whole(DIAGNOSIS_TAP);

@@ -1,4 +1,6 @@
-//! Tests that the analysis has the same results in batches. The first of two passes is batched, unless it has a read filter.
+//! Tests that the analysis has the same results in batches, with and without the worker.
+
+use std::{fs, thread};
 
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{every_capture, in_parallel, sample, sample_if_quick};
@@ -7,54 +9,121 @@ use kraft_testing::produce;
 
 use crate::harness::tshark::tshark;
 
-/// Returns the Info, the trees with their expert items, and the report. The numbers are those of the batched messages and
-/// of their batches.
-fn load(file: &str, options: &[&str]) -> (String, [u64; 2]) {
-    let common = [
-        "--log-level",
-        "info",
-        "-n",
-        "-2",
-        "-r",
-        file,
-        "-P",
-        "-O",
-        "kraft",
-        "-z",
-        "kraft,json",
-    ];
-    let (printed, log) = tshark().output_under(&["env", "KRAFT_TEST_PANIC=1"], &[&common, options].concat());
-    assert_eq!(
-        log.matches("panicked").count(),
-        log.matches("as asked").count(),
-        "{log}"
-    );
-    let (before, after) = log
-        .split_once(" messages were analyzed in ")
-        .expect("the log counts batches");
-    let counts = [before.rsplit(' ').next(), after.split(' ').next()];
-    (
-        printed,
-        counts.map(|count| count.and_then(|count| count.parse().ok()).expect("it is a number")),
-    )
+/// Prints the Info, the trees with their expert items and marks, and the report. The first pass is batched.
+const TWO_PASSES: Reading = Reading {
+    options: &["-2", "-P", "-O", "kraft", "-z", "kraft,json"],
+    without_batches: ["-R", "frame"],
+};
+
+/// Prints only statistics, so the single pass is batched.
+const STATISTICS: Reading = Reading {
+    options: &["-q", "-z", "kraft,json", "-z", "kraft,report", "-z", "kraft,clients"],
+    without_batches: ["-Y", "frame"],
+};
+
+/// A way in which tshark reads a capture.
+struct Reading {
+    options: &'static [&'static str],
+    /// A filter that passes all frames, but needs the results of each at once.
+    without_batches: [&'static str; 2],
 }
 
-/// Compares the output with and without batches. Returns the numbers of batched messages and of batches.
-fn compare(file: &str, options: &[&str]) -> [u64; 2] {
-    let (direct, counts) = load(file, &[options, &["-R", "frame"]].concat());
-    assert_eq!(counts, [0, 0]);
-    let (batched, counts) = load(file, options);
-    let difference = batched.lines().zip(direct.lines()).find(|(one, other)| one != other);
-    assert!(batched == direct, "{file} {options:?}: {difference:#?}");
-    counts
+/// What has passed through the queue, according to Wireshark's log.
+struct Counts {
+    messages: u64,
+    batches: u64,
+    /// The batches that the worker has got.
+    lent_batches: u64,
+    /// The panics that the capture has asked for.
+    panics: usize,
+}
+
+/// The counts of each way to batch a capture.
+struct Batchings {
+    with_worker: Counts,
+    with_small_batches: Counts,
+    with_one_cpu: Counts,
+}
+
+/// Runs tshark under a program such as `taskset`, which may be preceded by environment variables.
+fn load(file: &str, under: &[&str], options: &[&str]) -> (String, Counts) {
+    let program = [&["env", "KRAFT_TEST_PANIC=1"], under].concat();
+    let arguments = [&["--log-level", "info", "-n", "-r", file], options].concat();
+    let (printed, log) = tshark().output_under(&program, &arguments);
+    let panics = log.matches("panicked").count();
+    assert_eq!(panics, log.matches("as asked").count(), "{log}");
+
+    // Without any Kafka segment, there is no queue.
+    let number_before = |words: &str| {
+        let Some((before, _)) = log.split_once(words) else {
+            return 0;
+        };
+        before.rsplit(' ').next().unwrap().parse().expect("it is a number")
+    };
+    let counts = Counts {
+        messages: number_before(" messages were analyzed in "),
+        batches: number_before(" batches. The worker got "),
+        lent_batches: number_before(" batches. Errors"),
+        panics,
+    };
+    (printed, counts)
+}
+
+/// The number of a CPU that this process may use.
+fn allowed_cpu() -> String {
+    let status = fs::read_to_string("/proc/self/status").unwrap();
+    let (_, list) = status.split_once("Cpus_allowed_list:\t").unwrap();
+    list.chars().take_while(char::is_ascii_digit).collect()
+}
+
+fn has_second_cpu() -> bool {
+    thread::available_parallelism().unwrap().get() > 1
+}
+
+/// Compares the output without batches with that of each way to batch.
+fn compare(file: &str, reading: &Reading, preferences: &[&str]) -> Batchings {
+    let options = [reading.options, preferences].concat();
+    let (direct, counts) = load(file, &[], &[&options[..], &reading.without_batches].concat());
+    assert_eq!((counts.messages, counts.lent_batches), (0, 0));
+
+    let counts_under = |under: &[&str]| {
+        let (batched, counts) = load(file, under, &options);
+        let difference = batched.lines().zip(direct.lines()).find(|(one, other)| one != other);
+        assert!(batched == direct, "{under:?} {file} {options:?}: {difference:#?}");
+        counts
+    };
+    let batchings = Batchings {
+        with_worker: counts_under(&[]),
+        with_small_batches: counts_under(&["KRAFT_TEST_SMALL_BATCHES=1"]),
+        with_one_cpu: counts_under(&["taskset", "--cpu-list", &allowed_cpu()]),
+    };
+    assert_eq!(batchings.with_one_cpu.lent_batches, 0);
+    batchings
+}
+
+/// Writes a capture in which one connection has 1,000 requests with their responses.
+fn steady_connection(name: &str, topic_of: impl Fn(i32) -> &'static str) -> String {
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(50_000, 9092);
+    for id in 0..1000 {
+        writer.send(&mut connection, End::Client, &produce::request(9, id, topic_of(id), 20));
+        writer.send(&mut connection, End::Server, &produce::response(9, id, 1));
+    }
+    tshark().write(name, &writer.finish())
 }
 
 #[test]
 fn batches_change_nothing_in_a_recording() {
     let mut captures = sample_if_quick(sample(every_capture(), 2));
     captures.push("captures/tls/close-notify.pcapng".into());
-    let counts = in_parallel(&captures, |capture| compare(&tshark().readable_copy(capture), &[]));
-    assert!(counts.iter().any(|[messages, _]| *messages > 100));
+    for reading in [TWO_PASSES, STATISTICS] {
+        let all = in_parallel(&captures, |capture| {
+            compare(&tshark().readable_copy(capture), &reading, &[])
+        });
+        assert!(all.iter().any(|batchings| batchings.with_worker.messages > 100));
+        let has_worker = all.iter().any(|batchings| batchings.with_worker.lent_batches > 0);
+        assert_eq!(has_worker, has_second_cpu());
+    }
 }
 
 #[test]
@@ -83,21 +152,42 @@ fn batches_change_nothing_around_faults_of_framing() {
         "kraft.analyze:FALSE",
         "tcp.analyze_sequence_numbers:FALSE",
     ] {
-        let [messages, _] = compare(&file, &["-o", preference]);
-        assert!(messages > 60, "{preference}: {messages}");
+        for reading in [TWO_PASSES, STATISTICS] {
+            let messages = compare(&file, &reading, &["-o", preference]).with_worker.messages;
+            assert!(messages > 60, "{preference}: {messages}");
+        }
     }
 }
 
 #[test]
 fn a_steady_connection_fills_bounded_batches() {
-    let mut writer = CaptureWriter::new();
-    let mut connection = writer.open(50_000, 9092);
-    for id in 0..1000 {
-        writer.send(&mut connection, End::Client, &produce::request(9, id, "shop", 20));
-        writer.send(&mut connection, End::Server, &produce::response(9, id, 1));
-    }
-    let file = tshark().write("full-batches.pcap", &writer.finish());
-    expect_test::expect!["[1997, 4]"].assert_eq(&format!("{:?}", compare(&file, &[])));
+    let file = steady_connection("full-batches.pcap", |_| "shop");
+    let batchings = compare(&file, &TWO_PASSES, &[]);
+    let all = [
+        batchings.with_one_cpu,
+        batchings.with_worker,
+        batchings.with_small_batches,
+    ];
+    let expected = if has_second_cpu() {
+        [(1998, 3, 0), (1998, 73, 71), (1998, 2002, 2000)]
+    } else {
+        [(1998, 3, 0), (1998, 3, 0), (1998, 2000, 0)]
+    };
+    assert_eq!(all.map(|it| (it.messages, it.batches, it.lent_batches)), expected);
+}
+
+#[test]
+#[cfg_attr(
+    not(debug_assertions),
+    ignore = "only a build with debug assertions panics on request"
+)]
+fn a_panic_in_the_worker_costs_only_its_message() {
+    let file = steady_connection(
+        "panics.pcap",
+        |id| if id % 100 == 50 { "panic at once" } else { "shop" },
+    );
+    let counts = compare(&file, &STATISTICS, &[]).with_worker;
+    assert_eq!((counts.messages, counts.panics), (1998, 10));
 }
 
 /// The status bar shows the highest severity, even if nobody asks for expert items.

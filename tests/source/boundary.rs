@@ -14,7 +14,7 @@ fn each_function_that_c_calls_catches_panics() {
         for rest in without_tests(&file).split("extern \"C\" fn ").skip(1) {
             let (function, _) = rest.split_once("\n}\n").expect("a function ends");
             let (name, _) = function.split_once('(').expect("a function has parameters");
-            let is_guarded = ["with_plugin(", "without_running_queue(", "catch_panic("]
+            let is_guarded = ["with_plugin(", "with_session(", "catch_panic("]
                 .iter()
                 .any(|guard| function.contains(guard));
             assert!(is_guarded || TRIVIAL.contains(&name), "{name} in {}", file.display());

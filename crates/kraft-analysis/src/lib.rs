@@ -38,7 +38,7 @@ pub use generated::{AnnotatedPdu, FieldSink, REPEATED_FIELDS, Visibility, topic_
 pub use info::{write_info, write_info_line};
 pub use kraft_state::pdu::{Dissection, Pass, Pdu};
 pub use options::{AnalysisOptions, AnalysisScope};
-pub use queue::{Queue, QueuedInput, QueuedPayload};
+pub use queue::{Batch, Queue, QueuedInput, QueuedPayload};
 
 use std::net::IpAddr;
 

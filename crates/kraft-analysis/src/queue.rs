@@ -1,38 +1,40 @@
-//! Collects the input of the first pass, so that a host can run the analysis in batches.
+//! Collects the input of the first pass, so that a host can run the analysis in batches, and on another thread.
 //!
-//! If Wireshark and the analysis take turns at each frame, they evict each other's code from the CPU's caches. But Wireshark
-//! cannot go on without some answers, such as where a message ends. So the queue only accepts input for which these answers do
-//! not depend on anything that is queued. The host runs the queue before it passes other input, or asks any question.
+//! If Wireshark and the analysis take turns at each frame, they evict each other's code from the CPU's caches, and use only one
+//! CPU. But Wireshark cannot go on without some answers, such as where a message ends. So the queue only accepts input for which
+//! these answers do not depend on anything that is queued. It follows the position of each TCP stream itself, and so works while
+//! the analysis is busy. The host runs all batches before it passes other input, or asks any question.
 
-use std::collections::hash_map::Entry;
 use std::ops::Range;
 
 use foldhash::HashMap;
-use kraft_net::{Framer, Segment, Side, StreamKey, TcpHeader, proxy};
+use kraft_net::{Framer, Segment, Side, SnapLength, StreamKey, TcpHeader, proxy};
 use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
 use kraft_state::State;
 
-use super::Analysis;
-
-/// The limits of a batch. Together, they take about 500 kB.
-const MAX_INPUTS: usize = 2048;
-const MAX_BYTES: usize = 256 * 1024;
-/// Copying a longer payload takes more time than the batch saves.
-const MAX_PAYLOAD: u32 = 16 * 1024;
+/// A longer payload is not copied, which limits the size of a batch. It is twice Kafka's default for `message.max.bytes`.
+const MAX_PAYLOAD: u32 = 2 << 20;
 
 /// A deferred call to the analysis.
 #[derive(Debug)]
 pub enum QueuedInput {
-    /// The arguments of [`Analysis::on_tcp_segment`]. A header is only queued if neither the survey nor the heuristics
-    /// need the payload of its segment.
+    /// The arguments of [`on_tcp_segment`](super::Analysis::on_tcp_segment). A header is only queued if neither the survey
+    /// nor the heuristics need the payload of its segment.
     Header(TcpHeader, FrameRef),
     /// Plaintext Kafka that starts with a PDU.
     Payload(QueuedPayload),
-    /// The arguments of [`Analysis::on_frame`].
+    /// The arguments of [`on_frame`](super::Analysis::on_frame).
     FrameEnd(FrameRef, Timestamp),
+    /// A frame that has ended, and that a report or table has to count.
+    Tapped {
+        /// The host's index of the report or table.
+        tap: usize,
+        /// The number of the frame.
+        frame: u32,
+    },
 }
 
-/// The origin of a payload. [`Queue::segment_of`] has its bytes.
+/// The origin of a payload. [`Batch::segment_of`] has its bytes.
 #[derive(Debug)]
 pub struct QueuedPayload {
     /// The connection that carries the payload.
@@ -45,8 +47,8 @@ pub struct QueuedPayload {
     bytes: Range<usize>,
 }
 
-/// The position of a TCP stream after its queued input. Arrays are indexed by [`Side`]. The default is unknown.
-#[derive(Debug, Default)]
+/// The position of a TCP stream after its queued input. Arrays are indexed by [`Side`].
+#[derive(Debug)]
 struct Position {
     next_seqs: [Option<u32>; 2],
     /// `None` unless the stream is plaintext Kafka.
@@ -59,66 +61,101 @@ impl Position {
         let stream = state.connections.streams.find(key)?;
         let plaintext = stream.connection.filter(|id| state.connection(*id).is_plaintext());
         let is_other = stream.is_surveyed && stream.tcp.has_handshake();
-        // The halves of a redirected connection would each have a position.
-        if (plaintext.is_none() && !is_other) || stream.sidecar.is_some() {
+        // The halves of a redirected connection would each have a position. They are only recognized at the first reply.
+        let next_seqs = stream.tcp.next_seqs();
+        let may_be_redirected = stream.sidecar.is_some() || next_seqs.contains(&None);
+        if (plaintext.is_none() && !is_other) || may_be_redirected {
             return None;
         }
         Some(Position {
-            next_seqs: stream.tcp.next_seqs(),
+            next_seqs,
             kafka: plaintext.map(|id| (id, state.connection(id).transport.flows)),
         })
     }
+
+    /// Moves past a segment. Returns false if that is neither the next one nor a keep-alive probe.
+    fn advance(&mut self, header: &TcpHeader, sender: Side) -> bool {
+        let next_seq = &mut self.next_seqs[sender as usize];
+        if header.continues_at(*next_seq) {
+            *next_seq = Some(header.payload_range().end);
+            return true;
+        }
+        // A probe repeats the last sequence number (RFC 9293, section 3.8.4).
+        header.length == 0 && header.continues_at(next_seq.map(|seq| seq.wrapping_sub(1)))
+    }
 }
 
-/// The input that the analysis has not seen yet, in its order.
+/// Input that the analysis has not seen yet.
+#[derive(Debug, Default)]
+pub struct Batch {
+    /// The input, from the oldest.
+    pub inputs: Vec<QueuedInput>,
+    bytes: Vec<u8>,
+}
+
+impl Batch {
+    /// The memory that the input takes, in bytes.
+    #[inline]
+    pub fn size(&self) -> usize {
+        size_of_val(self.inputs.as_slice()) + self.bytes.len()
+    }
+
+    /// A payload of this batch with its bytes.
+    pub fn segment_of(&self, payload: &QueuedPayload) -> Segment<'_> {
+        Segment {
+            captured: &self.bytes[payload.bytes.clone()],
+            ..payload.without_bytes
+        }
+    }
+
+    /// Empties the batch, after the analysis has processed its input.
+    pub fn clear(&mut self) {
+        self.inputs.clear();
+        self.bytes.clear();
+    }
+}
+
+/// Decides which input can wait, and adds it to a batch.
 #[derive(Debug, Default)]
 pub struct Queue {
-    inputs: Vec<QueuedInput>,
-    bytes: Vec<u8>,
+    /// The newest input. The host may take it between two frames.
+    pub batch: Batch,
+    /// Only for the streams whose next segment can wait. A position is dropped if the analysis gets a segment directly.
     positions: HashMap<StreamKey, Position>,
+    /// A copy of that in the analysis. Only a payload that is not queued can change it.
+    snap: SnapLength,
     /// The segment that the host is dissecting, if its header is queued.
     current: Option<(StreamKey, Side, FrameRef)>,
+    /// The stream whose input the analysis has last got directly, until its position is learned.
+    interrupted: Option<StreamKey>,
 }
 
 impl Queue {
     /// Adds the header of a segment that is empty, or next in its stream. Returns false if the analysis needs the segment now.
-    pub fn add_header(&mut self, header: &TcpHeader, frame: FrameRef, analysis: &Analysis) -> bool {
-        if analysis.ignores_segment(header) {
-            return true;
-        }
-        if self.is_full() || header.source == header.destination {
-            return false;
-        }
+    pub fn add_header(&mut self, header: &TcpHeader, frame: FrameRef) -> bool {
         let (key, sender) = StreamKey::of(header);
-        let is_next = |position: &Position| header.continues_at(position.next_seqs[sender as usize]);
-        let can_wait = |position: &Position| header.length == 0 || is_next(position);
-        let position = match self.positions.entry(key) {
-            Entry::Occupied(known) if can_wait(known.get()) => known.into_mut(),
-            Entry::Occupied(_) => return false,
-            Entry::Vacant(new) => match Position::of(key, &analysis.state).unwrap_or_default() {
-                position if can_wait(&position) => new.insert(position),
-                _ => return false,
-            },
-        };
-        if is_next(position) {
-            position.next_seqs[sender as usize] = Some(header.payload_range().end);
-        } else {
-            *position = Position::default();
-        }
         self.current = Some((key, sender, frame));
-        self.inputs.push(QueuedInput::Header(*header, frame));
+        let position = self.positions.get_mut(&key);
+        let is_expected = position.is_some_and(|position| position.advance(header, sender));
+        if !is_expected || header.source == header.destination {
+            if header.length > 0 {
+                self.interrupt();
+                return false;
+            }
+            self.positions.remove(&key);
+        }
+        self.batch.inputs.push(QueuedInput::Header(*header, frame));
         true
     }
 
     /// Adds what TCP passes up for the current segment. The host then only has to follow its size prefixes. Returns false if
     /// the analysis needs the payload now.
-    pub fn add_payload(&mut self, connection: ConnectionId, segment: &Segment, analysis: &Analysis) -> bool {
+    pub fn add_payload(&mut self, connection: ConnectionId, segment: &Segment) -> bool {
         let Some((key, sender, frame)) = self.current else {
             return false;
         };
-        let is_plain = proxy::header_length(segment.captured) == 0
-            && !analysis.state.capture.snap.will_truncate(segment, frame.frame);
-        if self.is_full() || !(1..=MAX_PAYLOAD).contains(&segment.length) || !is_plain {
+        let is_plain = proxy::header_length(segment.captured) == 0 && !self.snap.will_truncate(segment, frame.frame);
+        if !(1..=MAX_PAYLOAD).contains(&segment.length) || !is_plain {
             return false;
         }
         let Some((id, framers)) = self
@@ -132,9 +169,9 @@ impl Queue {
             return false;
         }
 
-        let start = self.bytes.len();
-        self.bytes.extend_from_slice(segment.captured);
-        self.inputs.push(QueuedInput::Payload(QueuedPayload {
+        let start = self.batch.bytes.len();
+        self.batch.bytes.extend_from_slice(segment.captured);
+        self.batch.inputs.push(QueuedInput::Payload(QueuedPayload {
             connection,
             sender,
             frame,
@@ -142,41 +179,38 @@ impl Queue {
                 captured: &[],
                 ..*segment
             },
-            bytes: start..self.bytes.len(),
+            bytes: start..self.batch.bytes.len(),
         }));
         true
     }
 
-    /// Adds the end of a frame. The host has to run the queue if it [is full](Queue::is_full) afterwards.
+    /// Adds the end of a frame.
+    #[inline]
     pub fn add_frame_end(&mut self, frame: FrameRef, capture_start: Timestamp) {
         self.current = None;
-        self.inputs.push(QueuedInput::FrameEnd(frame, capture_start));
+        self.batch.inputs.push(QueuedInput::FrameEnd(frame, capture_start));
     }
 
-    /// Whether there is only room for the end of a frame.
-    pub fn is_full(&self) -> bool {
-        self.inputs.len() + 1 >= MAX_INPUTS || self.bytes.len() + MAX_PAYLOAD as usize > MAX_BYTES
-    }
-
-    /// The input, from the oldest.
-    #[inline]
-    pub fn inputs(&self) -> &[QueuedInput] {
-        &self.inputs
-    }
-
-    /// A payload of this queue with its bytes.
-    pub fn segment_of(&self, payload: &QueuedPayload) -> Segment<'_> {
-        Segment {
-            captured: &self.bytes[payload.bytes.clone()],
-            ..payload.without_bytes
+    /// Records that the analysis is about to be used directly. The rest of the current segment is then not queued.
+    pub fn interrupt(&mut self) {
+        if let Some((key, _, _)) = self.current.take() {
+            self.positions.remove(&key);
+            self.interrupted = Some(key);
         }
     }
 
-    /// Empties the queue, after the analysis has processed its input.
-    pub fn clear(&mut self) {
-        self.inputs.clear();
-        self.bytes.clear();
+    /// Learns the position of the interrupted stream. Call this before the end of a frame is added, if `state` has seen all input.
+    pub fn resume(&mut self, state: &State) {
+        self.snap = state.capture.snap;
+        let Some(key) = self.interrupted.take() else { return };
+        if let Some(position) = Position::of(key, state) {
+            self.positions.insert(key, position);
+        }
+    }
+
+    /// Forgets all positions, after a frame that was not offered to the queue.
+    #[inline]
+    pub fn forget_positions(&mut self) {
         self.positions.clear();
-        self.current = None;
     }
 }

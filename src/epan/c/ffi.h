@@ -105,6 +105,7 @@ typedef struct {
 /* How often the queue of the first pass has run, and how many messages it has had. */
 typedef struct {
     uint64_t batches;
+    uint64_t lent_batches; /* those that were passed to the worker */
     uint64_t messages;
 } kraft_batch_counts;
 
@@ -189,6 +190,7 @@ void kraft_on_dns_message(const kraft_packet *packet, const kraft_segment *messa
 guint32 kraft_number_in_file(guint32 shown, gint64 offset, gboolean is_first_pass);
 void kraft_on_frame(kraft_frame_time frame);
 gboolean kraft_has_second_pass(void);
+gboolean kraft_is_exporting(void);
 gboolean kraft_queue_header(const kraft_ip_packet *packet);
 gboolean kraft_queue_payload(guint32 connection, const kraft_segment *segment);
 expert_field *kraft_queue_frame_end(kraft_frame_time frame, gboolean may_be_last);

@@ -191,6 +191,7 @@ void kraft_register_marks(void);
 void kraft_start_queue(void);
 gboolean kraft_may_queue(const packet_info *pinfo, const proto_tree *tree);
 void kraft_end_queued_frame(packet_info *pinfo);
+void kraft_stop_queue(void);
 void kraft_register_queue(void);
 
 /* window.c: the Diagnosis window */

@@ -1,6 +1,7 @@
 /*
  * Decides when the analysis may run in batches: in a first pass whose results nobody reads, as when Wireshark loads a
- * file. crates/kraft-analysis/src/queue.rs explains why, and decides which input can wait.
+ * file, or tshark only prints statistics. crates/kraft-analysis/src/queue.rs explains why, and decides which
+ * input can wait.
  */
 #include "parts.h"
 
@@ -27,9 +28,15 @@ kraft_start_queue(void)
     const capture_file *file = kraft_gui_file();
     GStatBuf status;
 
-    queue.is_started = !kraft_is_tshark() || kraft_has_second_pass();
-    /* tshark opens its listeners at the start, but they get nothing from the first of two passes. */
-    queue.tap_count = kraft_is_tshark() ? 0 : G_N_ELEMENTS(tap_names);
+    queue.is_started = !kraft_is_exporting();
+    queue.tap_count = G_N_ELEMENTS(tap_names);
+    if (kraft_has_second_pass()) {
+        /* tshark opens its listeners at the start, but they get nothing from the first of two passes. */
+        queue.tap_count = 0;
+    } else if (kraft_is_tshark()) {
+        /* tshark prints its reports and tables at the end, so the last tap can wait. */
+        queue.tap_count--;
+    }
     for (gsize i = 0; i < queue.tap_count; i++)
         queue.taps[i] = find_tap_id(tap_names[i]);
     /* Only the GUI shows the highest severity. */
@@ -66,24 +73,27 @@ kraft_end_queued_frame(packet_info *pinfo)
         expert_add_info(pinfo, NULL, worst);
 }
 
-static void
-on_file_open(void)
+/*
+ * Runs the queue and ends the worker, whose thread must not outlive the plugin. epan does not announce the end of every first
+ * pass, so this is also called when the file is closed, and before the plugin is unloaded.
+ */
+void
+kraft_stop_queue(void)
 {
+    kraft_batch_counts counts;
+
+    if (!queue.is_started)
+        return;
     queue.is_started = FALSE;
-}
-
-static void
-on_first_pass_done(void)
-{
-    const kraft_batch_counts counts = kraft_finish_queue();
-
-    ws_log("KRaft", LOG_LEVEL_INFO, "%" PRIu64 " messages were analyzed in %" PRIu64 " batches. Errors so far: %s",
-        counts.messages, counts.batches, expert_get_highest_severity() == PI_ERROR ? "yes" : "no");
+    counts = kraft_finish_queue();
+    ws_log("KRaft", LOG_LEVEL_INFO,
+        "%" PRIu64 " messages were analyzed in %" PRIu64 " batches. The worker got %" PRIu64 " batches. Errors so far: %s",
+        counts.messages, counts.batches, counts.lent_batches, expert_get_highest_severity() == PI_ERROR ? "yes" : "no");
 }
 
 void
 kraft_register_queue(void)
 {
-    register_init_routine(on_file_open);
-    register_postseq_cleanup_routine(on_first_pass_done);
+    register_postseq_cleanup_routine(kraft_stop_queue);
+    register_shutdown_routine(kraft_stop_queue);
 }

@@ -50,6 +50,7 @@ on_file_open(void)
 static void
 on_file_close(void)
 {
+    kraft_stop_queue();
     kraft_file_closed(kraft_keeps_marks());
 }
 
