@@ -97,8 +97,9 @@ fn read_fields(is_first_pass: bool, options: &TsharkOptions, plugin: &Plugin) ->
     let mut fields = Vec::new();
     for (name, fact) in LATE_FIELDS {
         if is_read(name, is_first_pass, options) || (is_exported && fact == LateFact::TopicName) {
-            let may_filter =
-                options.has_two_passes || options.may_read_everything || has_field(&options.display_filter, name);
+            // A macro hides the names of its fields.
+            let may_be_in_filter = has_field(&options.display_filter, name) || options.display_filter.contains('$');
+            let may_filter = options.has_two_passes || options.may_read_everything || may_be_in_filter;
             fields.push(ReadField {
                 name,
                 fact,

@@ -711,6 +711,17 @@ fn a_single_pass_warns_once_of_each_field_that_it_lacks() {
 }
 
 #[test]
+fn a_single_pass_warns_of_a_late_field_in_a_macro() {
+    let settings = format!("WIRESHARK_CONFIG_DIR={}", tshark().folder("macros").display());
+    tshark().write("macros/dfilter_macros", b"\"answered\",\"kraft.response_in\"\n");
+    let file = tshark().readable_copy(Path::new("captures/records/shop.pcap"));
+    let options = ["-r", &file, "-Y", "${answered}", "-Tfields", "-eframe.number"];
+    let (frames, warnings) = tshark().output_under(&["env", &settings], &options);
+    assert_eq!(frames, "");
+    assert!(warnings.contains("lack kraft.response_in"), "{warnings}");
+}
+
+#[test]
 #[ignore = "slow"]
 fn only_a_single_pass_warns_of_a_topic_id_without_a_name() {
     let file = tshark().readable_copy(std::path::Path::new("captures/questions/late-name.pcap"));

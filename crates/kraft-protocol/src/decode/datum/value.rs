@@ -201,7 +201,7 @@ fn checked_text(bytes: &[u8]) -> &str {
 
 impl Serialize for Datum<'_> {
     /// Plain JSON. A union is its value, without the name of its branch. Bytes, logical types, NaN and the infinities are
-    /// strings, as an [`DatumValue`] displays them.
+    /// strings, as a [`DatumValue`] displays them.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self.value_of(&self.tape[0]) {
             DatumValue::Null => serializer.serialize_unit(),
