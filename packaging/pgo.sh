@@ -32,14 +32,14 @@ train_plugin() {
     done
 }
 
-# Writes a profile: `train PROFILE RESULTS FOLDER [OPTION OF CARGO]...`, where cargo builds in FOLDER, and RESULTS gets the programs.
+# Writes a profile: `train PROFILE RESULTS FUNCTION [ARGUMENT]...`, where the function builds the programs in the folder RESULTS.
 train() {
     local profile=$1 results=$2 merger
     local -x LLVM_PROFILE_FILE=$scratch/counts/%m.profraw
     shift 2
     merger=llvm-profdata-$("${cargo%/*}/rustc" --version --verbose | sed -nE 's/^LLVM version: ([0-9]+).*/\1/p')
     type -P "$merger" >/dev/null || die "Training a profile needs $merger. Install the package ${merger/-profdata/}."
-    profile_flag=-Cprofile-generate build_reproducibly "$@"
+    profile_flag=-Cprofile-generate "$@"
 
     step "Training the profile (this takes a few minutes)"
     rm -rf "$scratch/counts" # of build scripts

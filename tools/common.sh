@@ -84,11 +84,20 @@ fix_date() {
 # The version of this project.
 release() { sed -nE 's/^version *= *"(.*)"/\1/p' Cargo.toml; }
 
-# Builds without paths of this machine, and without the build id, which depends on them:
-# `[rustc_flag=FLAG] [profile_flag=FLAG] build_reproducibly FOLDER [OPTION OF CARGO]...`
-build_reproducibly() {
+# Runs cargo without paths of this machine, and without the build id, which depends on them:
+# `[rustc_flag=FLAG] [profile_flag=FLAG] [lto_flag=FLAG] cargo_reproducibly SUBCOMMAND FOLDER [OPTION OF CARGO]...`
+cargo_reproducibly() {
     local builder=("${builder[@]}") flags next=$'\x1f' # cargo's separator for flags that contain spaces
     flags="--remap-path-prefix=$PWD=.$next--remap-path-prefix=$(cargo_home)=cargo$next-Clink-arg=-Wl,--build-id=none"
-    builder+=(env "CARGO_ENCODED_RUSTFLAGS=$flags${rustc_flag:+$next$rustc_flag}${profile_flag:+$next$profile_flag}")
-    run_cargo "The build failed" build --release --target-dir "$@"
+    flags+=${rustc_flag:+$next$rustc_flag}${profile_flag:+$next$profile_flag}${lto_flag:+$next$lto_flag}
+    builder+=(env "CARGO_ENCODED_RUSTFLAGS=$flags")
+    run_cargo "The build failed" "$1" --release --target-dir "${@:2}"
 }
+
+# `build_reproducibly FOLDER [OPTION OF CARGO]...`
+build_reproducibly() { cargo_reproducibly build "$@"; }
+
+# The same for one file, with fat link-time optimization. Cargo's own setting would skip the plugin, which is an rlib, too.
+build_with_lto() { lto_flag=-Cembed-bitcode=yes cargo_reproducibly rustc "$@" -- -Clto=fat; }
+build_command_with_lto() { build_with_lto "$@" --bin kraftshark; }
+build_plugin_with_lto() { build_with_lto "$@" --lib --crate-type cdylib; }

@@ -49,9 +49,10 @@ prepare_cross_compiler() {
     done
 }
 
-# Builds a file, and copies it without its symbols: some contain the name of a temporary folder. `cross_compile FILE OPTION...`
+# Builds a file, and copies it without its symbols: some contain the name of a temporary folder.
+# `cross_compile FILE FUNCTION OPTION...`
 cross_compile() {
-    rustc_flag=-Lnative=$OUTPUT/lib build_reproducibly "$OUTPUT" --target "$TARGET" -Zbuild-std=std,panic_unwind "${@:2}"
+    rustc_flag=-Lnative=$OUTPUT/lib "$2" "$OUTPUT" --target "$TARGET" -Zbuild-std=std,panic_unwind "${@:3}"
     install -D -m 644 "$OUTPUT/$TARGET/release/${1##*/}" "$1"
     "$MINGW-strip" --strip-all "$1"
 }
@@ -60,8 +61,8 @@ cross_compile() {
 build_windows_plugin() {
     exported_symbols "$1/epan" | import_library wireshark libwireshark.dll
     exported_symbols "$1/wsutil" | import_library wsutil libwsutil.dll
-    WIRESHARK_INCLUDE=$OUTPUT/include:$(include_path "$1") WIRESHARK_LIB=$OUTPUT/lib cross_compile "$2" --lib
+    WIRESHARK_INCLUDE=$OUTPUT/include:$(include_path "$1") WIRESHARK_LIB=$OUTPUT/lib cross_compile "$2" build_plugin_with_lto
 }
 
 # On Windows, the feature `plugin` links with Wireshark's libraries, which the command must not need.
-build_windows_command() { cross_compile "$1" --bin kraftshark --no-default-features --features cli; }
+build_windows_command() { cross_compile "$1" build_command_with_lto --no-default-features --features cli; }
