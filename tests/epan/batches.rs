@@ -159,6 +159,15 @@ fn batches_change_nothing_around_faults_of_framing() {
     }
 }
 
+/// A Metadata response advertises a port. There, the server sends some bytes before the first request, which has two segments.
+#[test]
+fn batches_change_nothing_if_an_advertised_server_sends_first() {
+    let file = tshark().readable_copy("tests/captures/server-sends-first.pcap".as_ref());
+    for reading in [TWO_PASSES, STATISTICS] {
+        compare(&file, &reading, &[]);
+    }
+}
+
 #[test]
 fn a_steady_connection_fills_bounded_batches() {
     let file = steady_connection("full-batches.pcap", |_| "shop");

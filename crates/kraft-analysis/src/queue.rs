@@ -60,9 +60,11 @@ impl Position {
     fn of(key: StreamKey, state: &State) -> Option<Position> {
         let stream = state.connections.streams.find(key)?;
         let plaintext = stream.connection.filter(|id| state.connection(*id).is_plaintext());
-        let is_other = stream.is_surveyed && stream.tcp.has_handshake();
-        // The halves of a redirected connection would each have a position. They are only recognized at the first reply.
         let next_seqs = stream.tcp.next_seqs();
+        // Even after a greeting from the server, the client's first bytes can make the stream Kafka's: see `implied_port`.
+        let has_sent = |client: Side| stream.tcp.first_byte(client) != next_seqs[client as usize];
+        let is_other = stream.is_surveyed && stream.tcp.client.is_some_and(has_sent);
+        // The halves of a redirected connection would each have a position. They are only recognized at the first reply.
         let may_be_redirected = stream.sidecar.is_some() || next_seqs.contains(&None);
         if (plaintext.is_none() && !is_other) || may_be_redirected {
             return None;
