@@ -9,11 +9,15 @@ use kraft_testing::files::empty_folder;
 use crate::harness::command::{Outcome, wait_for};
 
 const PAGE: &str = include_str!("../../docs/testing.md");
+const INCIDENT: &str = "From an incident to a test";
 
-/// The last example of the page in this language.
-fn example(language: &str) -> &'static str {
-    let (_, rest) = PAGE
-        .rsplit_once(&format!("```{language}\n"))
+/// The first example in this language after a heading of the page.
+fn example(heading: &str, language: &str) -> &'static str {
+    let (_, section) = PAGE
+        .split_once(&format!("## {heading}\n"))
+        .expect("the page has the heading");
+    let (_, rest) = section
+        .split_once(&format!("```{language}\n"))
         .expect("the page has the example");
     rest.split_once("```").expect("the example ends").0
 }
@@ -35,14 +39,49 @@ fn run_in(folder: &Path, program: &str, arguments: &[&str]) -> Outcome {
 }
 
 #[test]
-fn the_rust_example_is_a_module_of_these_tests() {
-    assert_eq!(example("rust"), include_str!("example.rs"));
+fn the_rust_examples_are_modules_of_these_tests() {
+    assert_eq!(example("With Rust", "rust"), include_str!("example.rs"));
+    assert_eq!(example(INCIDENT, "rust"), include_str!("incident.rs"));
+}
+
+#[test]
+fn the_commands_of_the_incident_lead_to_a_pytest_that_fails_if_it_recurs() {
+    let folder = empty_folder("incident");
+    let with_bundled_runs =
+        |text: &str| text.replace("captures/runs/", concat!(env!("CARGO_MANIFEST_DIR"), "/captures/runs/"));
+    let commands = example(INCIDENT, "console")
+        .lines()
+        .filter_map(|line| line.strip_prefix("$ "));
+    for command in commands {
+        let outcome = run_in(&folder, "sh", &["-c", &with_bundled_runs(command)]);
+        assert_eq!(outcome.status, 0, "{outcome:?}");
+    }
+    let extract = "tests/captures/lost-orders.pcapng";
+    assert!(
+        fs::read(folder.join(extract)).unwrap() == fs::read(extract).unwrap(),
+        "extract {extract} again"
+    );
+
+    let fixed = with_bundled_runs(example(INCIDENT, "python"));
+    fs::write(
+        folder.join("test_recurring.py"),
+        fixed.replace("checkout-2", "checkout-changed"),
+    )
+    .unwrap();
+    fs::write(folder.join("test_fixed.py"), fixed).unwrap();
+    let outcome = run_in(&folder, "pytest", &["-v"]);
+    for expected in [
+        "test_fixed.py::test_the_incident_is_recognized_and_does_not_recur PASSED",
+        "1 failed, 1 passed",
+    ] {
+        assert!(outcome.stdout.contains(expected), "{outcome:?}");
+    }
 }
 
 #[test]
 fn the_pytest_example_of_a_regression_fails_for_a_changed_release() {
     let folder = empty_folder("pytest-regression");
-    let same = example("python").replace("captures/", concat!(env!("CARGO_MANIFEST_DIR"), "/captures/"));
+    let same = example("With pytest", "python").replace("captures/", concat!(env!("CARGO_MANIFEST_DIR"), "/captures/"));
     let changed = same.replace("checkout-2", "checkout-changed");
     fs::write(folder.join("test_same.py"), same).expect("the folder is writable");
     fs::write(folder.join("test_changed.py"), changed).expect("the folder is writable");
@@ -62,7 +101,7 @@ fn the_ci_job_fails_if_the_tests_fail_or_the_traffic_has_a_problem_or_has_change
     // A file cannot be run while a process has it open for writing, and other tests start processes. So a shell writes it.
     // Like the real one, this dumpcap runs until it is stopped.
     const WRITE_DUMPCAP: &str = r#"printf '#!/bin/sh\ncat "%s"\nexec sleep 60\n' "$0" >dumpcap && chmod +x dumpcap"#;
-    let mut steps = example("yaml").lines();
+    let mut steps = example("In CI", "yaml").lines();
     let last_step = steps.rfind(|line| line.contains("- run: "));
     let (_, command) = last_step
         .and_then(|step| step.split_once(": "))
@@ -80,7 +119,7 @@ fn the_ci_job_fails_if_the_tests_fail_or_the_traffic_has_a_problem_or_has_change
         ),
     ] {
         let folder = empty_folder("shell");
-        fs::write(folder.join("check-traffic.sh"), example("sh")).expect("the folder is writable");
+        fs::write(folder.join("check-traffic.sh"), example("In CI", "sh")).expect("the folder is writable");
         fs::copy("captures/runs/checkout.baseline", folder.join("kafka.baseline")).expect("the baseline is bundled");
         let capture = format!("{}/captures/{capture}", env!("CARGO_MANIFEST_DIR"));
         assert_eq!(run_in(&folder, "sh", &["-c", WRITE_DUMPCAP, &capture]).status, 0);
