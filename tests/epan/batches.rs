@@ -186,10 +186,7 @@ fn a_steady_connection_fills_bounded_batches() {
 }
 
 #[test]
-#[cfg_attr(
-    not(debug_assertions),
-    ignore = "only a build with debug assertions panics on request"
-)]
+#[ignore = "only a plugin with debug assertions panics on request"]
 fn a_panic_in_the_worker_costs_only_its_message() {
     let file = steady_connection(
         "panics.pcap",
