@@ -42,7 +42,7 @@ const fn style_of(state: LaneState) -> StateStyle {
         LaneState::Active => ("active", "gray"),
         LaneState::Follower => ("follower", "sky"),
         LaneState::Running => ("running", "green"),
-        LaneState::Empty => ("empty", "pale"),
+        LaneState::Empty => ("no members seen", "pale"),
         LaneState::Stable => ("stable", "green"),
         LaneState::Candidate => ("candidate", "yellow"),
         LaneState::Leader => ("leader", "blue"),

@@ -74,7 +74,7 @@ pub enum LaneState {
     Follower,
     /// A broker is unfenced.
     Running,
-    /// A group has no members.
+    /// No member of a group is seen. It may have members outside the capture.
     Empty,
     /// The members of a group have their partitions.
     Stable,

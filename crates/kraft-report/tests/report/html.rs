@@ -239,3 +239,11 @@ fn the_headline_counts_warnings_and_a_packet_of_unknown_parties_has_no_lane() {
     assert_eq!(between(&text, "class=\"parties\"", "</div>"), lanes);
     assert!(between(&text, "class=\"caption", "</div>").contains(&reason));
 }
+
+/// The group may have members on other hosts.
+#[test]
+fn the_lane_of_a_group_whose_members_have_left_does_not_call_it_empty() {
+    let text = page(&report_of("faults/clients-deleted-offset"));
+    assert!(text.contains("<title>no members seen"));
+    assert!(!text.contains("<title>empty"));
+}
