@@ -36,7 +36,7 @@ pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("api_versions_unsupported", "captures/protocol/ok-resp-apiversions-refusal-not-v0.pcap"),
     Example::capture("client_blocks_upgrade", "captures/versions/old-clients-3.9.pcap"),
     Example::capture("expected_error", "captures/faults/clients-rejected-changes.pcap"),
-    Example::capture("irreversible_error", "captures/faults/clients-slow-transaction.pcap"),
+    Example::capture("irreversible_error", "captures/faults/clients-deleted-offset.pcap"),
     Example::capture("lock_expired", "captures/faults/clients-late-acknowledgement.pcap"),
     Example::capture("no_partition_leader", "captures/faults/clients-broker-hangs.pcap"),
     Example::capture("not_enough_replicas", "captures/faults/clients-too-few-replicas.pcap"),
