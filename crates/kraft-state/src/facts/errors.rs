@@ -1,5 +1,7 @@
 //! Reads the errors of a response at any depth, each with its topic, partition or group, and the throttle time.
 
+use std::cell::LazyCell;
+
 use foldhash::HashSet;
 use kraft_protocol::bytes::{ByteRange, FieldId, FieldValue, StructView, TapeEvent};
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
@@ -9,7 +11,6 @@ use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{self, FilterId, MessageSpec};
 use kraft_protocol::util::{Name, NameKind, NameTable, truncate_name};
 use kraft_protocol::views::AnyMessage;
-use smallvec::SmallVec;
 
 /// An error code that fails nothing: the topic was created, but its creator is not authorized to see its configs.
 const TOPIC_CONFIG_ERROR_CODE: FieldId = CREATE_TOPICS_RESPONSE.id_of("Topics.Topic.TopicConfigErrorCode");
@@ -110,14 +111,11 @@ pub struct ResponseErrors<'a> {
 impl<'a> ResponseErrors<'a> {
     /// Reads the errors in a response of the type `message`.
     pub fn read(message: &'static MessageSpec, view: &StructView<'a>, names: &NameTable) -> ResponseErrors<'a> {
-        if !view.has_error_or_throttle() {
-            return ResponseErrors::default();
-        }
         let mut errors = Vec::new();
-        collect_errors(message, view.events(), view.pdu(), names, &mut errors);
+        for_each_error(message, view, names, |error| errors.push(error));
         ResponseErrors {
             errors,
-            throttle: read_throttle(AnyMessage::from(*view)),
+            throttle: read_throttle(view),
         }
     }
 
@@ -197,54 +195,71 @@ impl<'a> ResponseErrors<'a> {
     }
 }
 
-fn read_throttle(response: AnyMessage) -> Option<(i64, ByteRange)> {
-    let found = response.throttle_time_ms_field()?;
+/// The throttle time of a response in milliseconds, and its bytes in the PDU; `None` if it is zero.
+pub(super) fn read_throttle(response: &StructView) -> Option<(i64, ByteRange)> {
+    if !response.has_error_or_throttle() {
+        return None;
+    }
+    let found = AnyMessage::from(*response).throttle_time_ms_field()?;
     let millis = found.int().filter(|millis| *millis != 0)?;
     Some((millis, found.range()))
 }
 
-/// Adds the errors in the struct or array at the start of `events`. Each error takes its context from the structs around
-/// it, innermost first.
-fn collect_errors<'a>(
-    message: &'static MessageSpec,
+/// Calls `visit` with the errors of a response of the type `message`, in their order. Routine error codes are left out.
+pub(super) fn for_each_error<'a>(
+    message: &MessageSpec,
+    response: &StructView<'a>,
+    names: &NameTable,
+    mut visit: impl FnMut(ResponseError<'a>),
+) {
+    if response.has_error_or_throttle() {
+        let no_context = || ResponseError::NONE;
+        visit_errors(
+            message,
+            response.events(),
+            response.pdu(),
+            names,
+            &no_context,
+            &mut visit,
+        );
+    }
+}
+
+/// Visits the errors in the struct or array at the start of `events`. Each error takes its context from the structs around
+/// it, innermost first. A context is only read if there is an error.
+fn visit_errors<'a>(
+    message: &MessageSpec,
     events: &[TapeEvent],
     pdu: &'a [u8],
     names: &NameTable,
-    errors: &mut Vec<ResponseError<'a>>,
+    outer_context: &dyn Fn() -> ResponseError<'a>,
+    visit: &mut dyn FnMut(ResponseError<'a>),
 ) {
-    let first_new = errors.len();
-    let mut own_errors = SmallVec::<[usize; 2]>::new();
+    let context = LazyCell::new(|| {
+        // Only structs have fields of their own. An array is recognized by its length prefix.
+        let mut context = match events.first() {
+            Some(TapeEvent::Open { prefix: 0, .. }) => read_context(message, events, pdu, names),
+            _ => ResponseError::NONE,
+        };
+        context.fill_from(&outer_context());
+        context
+    });
     for (index, event) in children(events) {
         match *event {
             TapeEvent::Open { field, .. } if field.message == message.id => {
-                collect_errors(message, &events[index..], pdu, names, errors);
+                visit_errors(message, &events[index..], pdu, names, &|| *context, visit);
             }
             TapeEvent::Leaf {
                 field,
                 at,
                 len,
                 value: FieldValue::Int(code),
-            } if is_error(message, field, code) => {
-                own_errors.push(errors.len());
-                errors.push(ResponseError {
-                    code,
-                    range: ByteRange { at, len },
-                    ..ResponseError::NONE
-                });
-            }
+            } if is_error(message, field, code) => visit(ResponseError {
+                code,
+                range: ByteRange { at, len },
+                ..*context
+            }),
             _ => {}
-        }
-    }
-
-    // Only structs have fields of their own. An array is recognized by its length prefix.
-    let is_struct = matches!(events.first(), Some(TapeEvent::Open { prefix: 0, .. }));
-    if is_struct && errors.len() > first_new {
-        let context = read_context(message, events, pdu, names);
-        for error in &mut errors[first_new..] {
-            error.fill_from(&context);
-        }
-        for index in own_errors {
-            errors[index].message = context.message;
         }
     }
 }

@@ -14,7 +14,7 @@ use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, truncate_name};
 use kraft_protocol::views::{Body, DataMessage, View};
 use smallvec::SmallVec;
 
-use super::errors::{ResponseError, ResponseErrors};
+use super::errors::{ResponseError, for_each_error, read_throttle};
 use super::fetch::FetchConfig;
 use super::group::GroupRequest;
 use super::metadata::{TopicLayout, resolve_topic, topic_layouts};
@@ -174,10 +174,9 @@ impl MessageTraffic {
             return traffic;
         }
         traffic.group = GroupRequest::read(*view).map(|request| names.intern(NameKind::Group, request.group));
-        let response_errors = ResponseErrors::read(message, view, names);
-        traffic.errors = count_errors(message.key, &response_errors, names);
+        traffic.errors = count_errors(message, view, names);
         traffic.error = traffic.errors.first().map(|error| error.code);
-        traffic.throttle = TimeDelta::from_millis(response_errors.throttle.map_or(0, |(millis, _)| millis.max(0)));
+        traffic.throttle = TimeDelta::from_millis(read_throttle(view).map_or(0, |(millis, _)| millis.max(0)));
 
         let mut partitions = read_partitions(*view);
         match Body::new(*view) {
@@ -227,30 +226,30 @@ impl MessageTraffic {
 }
 
 /// The distinct errors of a response, in the order of the message.
-fn count_errors(api: i16, response: &ResponseErrors, names: &NameTable) -> Vec<CountedError> {
-    if response.errors.is_empty() {
+fn count_errors(message: &MessageSpec, response: &StructView, names: &NameTable) -> Vec<CountedError> {
+    if !response.has_error_or_throttle() {
         return Vec::new();
     }
     // A `LinkedHashMap` would allocate for each error, and a response can have tens of thousands.
     let mut distinct = Vec::<CountedError>::new();
     let mut indexes = HashMap::default();
-    for error in &response.errors {
-        let resource = resource_of(api, error, names);
+    for_each_error(message, response, names, |error| {
+        let resource = resource_of(message.key, &error, names);
         let code = error.code as i16;
         // A new error gets the index at which it is pushed below.
         let index = *indexes.entry((code, resource)).or_insert(distinct.len());
         if let Some(known) = distinct.get_mut(index) {
             known.partition = known.partition.filter(|partition| Some(*partition) == error.partition);
-            continue;
+            return;
         }
-        let message = error.message.filter(|message| !message.is_empty());
+        let text = error.message.filter(|text| !text.is_empty());
         distinct.push(CountedError {
             code,
             resource,
             partition: error.partition,
-            message: message.map(|message| names.intern(NameKind::ServerMessage, truncate_name(message))),
+            message: text.map(|text| names.intern(NameKind::ServerMessage, truncate_name(text))),
         });
-    }
+    });
     distinct
 }
 
