@@ -106,6 +106,23 @@ impl<'a> Finalizer<'a> {
         self.engine.discard_current(component, symptom);
     }
 
+    /// Removes and returns the open and past episodes of one detail of a component whose failure `is_taken`.
+    pub(crate) fn take(
+        &mut self,
+        component: Component,
+        detail: Detail,
+        is_taken: impl Fn(&Failure) -> bool,
+    ) -> Vec<Arc<Episode>> {
+        let open = self.engine.open.of_detail(component, detail);
+        let past = self.engine.past.of_detail(component, detail);
+        let episodes = open.iter().chain(past);
+        let taken = Vec::from_iter(episodes.filter(|episode| is_taken(&episode.failure)).cloned());
+        for episode in &taken {
+            self.engine.discard(episode);
+        }
+        taken
+    }
+
     /// Removes the episodes of groups and partitions whose state is a mix of two clusters. An error that a server has
     /// sent is true in either.
     pub(crate) fn retract_mixed(&mut self) {

@@ -164,7 +164,9 @@ fn can_explain(culprit: &JudgedEpisode, victim: &JudgedEpisode, entity: Entity) 
         // One error response may be both a failed request and damage.
         let has_same_error = victim.episode.failure.attributes.error == culprit.episode.failure.attributes.error;
         let is_same_response = has_same_error && victim.described().frames.is_subset_of(&culprit.described().frames);
-        return is_same_response || matches!(entity, Entity::Partition(_) | Entity::Group(_));
+        // Records that are lost for one reason are not lost because of another.
+        let shares_target = matches!(entity, Entity::Partition(_)) && !victim.is_damage();
+        return is_same_response || shares_target || matches!(entity, Entity::Group(_));
     }
     let is_delay = culprit.is_outage() || culprit.episode.failure.symptom.blame == Blame::Consequence;
     // The programs on a host may share a client id. So a rejection says nothing about their other requests, one group says

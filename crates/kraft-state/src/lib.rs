@@ -106,6 +106,7 @@ pub use occurrences::{Occurrences, RepeatedOffset};
 pub use partition::appends::RequestAppends;
 pub use partition::producer_account::{Duplicates, ProducerAccount};
 pub use partition::reader_account::{ReaderAccount, ReaderChange, ReaderId, ReaderKey, Rewind};
+pub use partition::rejections::LostRecords;
 pub use partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange, ShrunkIsr};
 pub use partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
 pub use partition::{ConsumedPartition, LastFetch, Logs, ProducedPartition, RecordDefect, Truncation, update_accounts};

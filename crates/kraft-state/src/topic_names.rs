@@ -9,6 +9,7 @@ use kraft_protocol::views::{TopicNamingResponse, View};
 
 use super::partition::producer_account::ProducerAccount;
 use super::partition::reader_account::ReaderAccount;
+use super::partition::rejections::Rejections;
 use super::partition::{ConsumedPartition, ProducedPartition};
 use super::{State, Transition};
 use crate::facts::TopicPartition;
@@ -66,6 +67,7 @@ fn merge_partitions(state: &mut State) {
     all.consumed.merge_keys(of_client, ConsumedPartition::merge);
     all.produced.merge_keys(of_client, ProducedPartition::merge);
     all.producer_accounts.merge_keys(of_client, ProducerAccount::merge);
+    all.rejections.merge_keys(of_client, Rejections::merge);
     all.reader_accounts.merge_keys(of_reader, ReaderAccount::merge);
     all.acknowledged.merge_keys(|target| target.named(names), |_, _| {});
     all.truncations.merge_keys(|target| target.named(names), |_, _| {});

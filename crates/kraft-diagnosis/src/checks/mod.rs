@@ -186,4 +186,5 @@ fn check_end(state: &State, out: &mut Finalizer) {
     victims::at_end(state, out);
     planned::at_end(state, out);
     afterwards::at_end(state, out);
+    request::lost::at_end(state, out);
 }

@@ -43,7 +43,7 @@ pub struct Client {
     /// The group membership, if the client has sent a request to a group.
     pub membership: Option<Membership>,
     /// The client library, according to the last ApiVersions request; `None` if none was captured.
-    pub(crate) library: Option<Library>,
+    pub library: Option<Library>,
     /// The brokers in the last Metadata response.
     pub brokers: Option<BrokerList>,
     /// The response with those brokers.

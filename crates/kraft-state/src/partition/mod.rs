@@ -7,6 +7,7 @@ mod lifetimes;
 pub(crate) mod log_end;
 pub(crate) mod producer_account;
 pub(crate) mod reader_account;
+pub(crate) mod rejections;
 pub(crate) mod replicas;
 pub(crate) mod topic;
 pub mod update_accounts;
@@ -25,6 +26,7 @@ use crate::partition::lifetimes::TopicLifetimes;
 use crate::partition::log_end::LogEnds;
 use crate::partition::producer_account::ProducerAccounts;
 use crate::partition::reader_account::ReaderAccounts;
+use crate::partition::rejections::RejectionsByProducer;
 use crate::partition::replicas::ReplicaSets;
 use crate::partition::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
 use crate::thresholds::{MIN_OUTAGE_TIME, NOTICEABLE_DELAY, REPEATED};
@@ -51,6 +53,8 @@ pub struct PartitionState {
     pub reader_accounts: ReaderAccounts,
     /// The delivery counts of producers. They are only kept for a report.
     pub producer_accounts: ProducerAccounts,
+    /// The rejected batches that were not sent again. They are only kept for a report, and outlast their producer.
+    pub rejections: RejectionsByProducer,
     /// The end offsets of partitions, according to ListOffsets and Produce responses.
     pub log_ends: LogEnds,
     /// The acknowledged offsets of each partition, from all producers. They are only kept for a report.
@@ -79,6 +83,7 @@ impl PartitionState {
         self.failing_topics.evictions()
             + self.consumed.evictions()
             + self.produced.evictions()
+            + self.rejections.evictions()
             + self.truncations.evictions()
             + self.replicas.evicted()
             + self.reader_accounts.evictions()

@@ -1,20 +1,19 @@
 //! Counts what becomes of the records that each producer sends to each partition, for reports.
 //!
-//! Records are not stored. A batch that is sent again is recognized by the timestamp of its first record, which lies in
-//! the range of a batch that was not acknowledged. That also holds if the producer has split the batch.
+//! Records are not stored. A batch that is sent again is recognized by the timestamp of its first record. The batches that
+//! were rejected are followed in [`rejections`](super::rejections).
 
 use std::collections::VecDeque;
-use std::ops::RangeInclusive;
 
-use kraft_protocol::decode::records::BatchHeader;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::util::{BoundedMap, ConnectionId, PduId, PduRef};
 
 use super::acknowledged::AcknowledgedOffsets;
 use super::reader_account::sum;
+use super::rejections::BatchOutline;
 use crate::connection::Connections;
 use crate::facts::produce::expects_response;
-use crate::facts::{ClientKey, Facts, PartitionEntry, TopicPartition};
+use crate::facts::{ClientKey, Facts, TopicPartition};
 use crate::thresholds::{LATE_RESPONSE, SAME_EVENT, WINDOW};
 
 /// The maximum number of pairs of a producer and a partition that have an account.
@@ -32,8 +31,7 @@ struct OpenBatch {
     connection: ConnectionId,
     /// The number of records that were not sent again.
     records: u32,
-    /// The timestamps of the records in milliseconds. `None` in message formats 0 and 1.
-    timestamps: Option<RangeInclusive<i64>>,
+    outline: BatchOutline,
     outcome: Outcome,
     /// What another broker had acknowledged when the records were sent. They must get a higher offset.
     before: Option<Box<AcknowledgedOffsets>>,
@@ -48,8 +46,16 @@ enum Outcome {
     Unread,
     /// The broker has acknowledged the records, but so late that the producer may have given up.
     Acknowledged,
-    /// The response has this error code.
-    Failed(i64),
+    /// The broker has appended the records, but has responded with an error.
+    FailedAfterAppend,
+}
+
+/// The result of a batch, for those who follow rejections.
+pub(super) enum BatchResult {
+    /// The broker has acknowledged the batch of this request.
+    Acknowledged(BatchOutline, PduRef),
+    /// The broker has left the batch out of its log.
+    Rejected(BatchOutline),
 }
 
 /// The numbers of records that a producer has sent to one partition.
@@ -116,12 +122,12 @@ impl ProducerAccount {
     pub(crate) fn add_batch(
         &mut self,
         target: TopicPartition,
-        sent: &PartitionEntry,
+        outline: BatchOutline,
         request: &Facts,
         before: Option<Box<AcknowledgedOffsets>>,
         connections: &Connections,
     ) -> Option<Duplicates> {
-        let records = sent.record_count();
+        let records = outline.records;
         self.sent += u64::from(records);
         if !expects_response(request.message) {
             self.acknowledged = None;
@@ -129,16 +135,15 @@ impl ProducerAccount {
             return None;
         }
 
-        let header = sent.first_batch();
-        let sequence = header.as_ref().and_then(BatchHeader::sequence);
+        let sequence = outline.sequence;
         // An idempotent retry gets the offset of its first attempt.
-        let needs_new_offset = header.is_some() && (sequence.is_none() || sequence > self.last_sequence);
+        let needs_new_offset = sequence.is_none() || sequence > self.last_sequence;
         self.last_sequence = self.last_sequence.max(sequence);
         let batch = OpenBatch {
             request: request.pdu_ref(),
             connection: request.connection,
             records,
-            timestamps: header.as_ref().and_then(timestamp_range),
+            outline,
             outcome: if request.is_too_late {
                 Outcome::Unread
             } else {
@@ -172,7 +177,7 @@ impl ProducerAccount {
     /// Removes the records that `batch` repeats from the open batches. Returns the first of those batches, with the
     /// number of all repeated records.
     fn take_repeated(&mut self, batch: &OpenBatch, connections: &Connections) -> Option<OpenBatch> {
-        let timestamps = batch.timestamps.as_ref()?;
+        let timestamps = batch.outline.timestamps.as_ref()?;
         let first = self
             .open
             .iter()
@@ -185,6 +190,7 @@ impl ProducerAccount {
         // A producer may join several batches when it sends them again.
         for (index, earlier) in self.open.iter_mut().enumerate().skip(first) {
             let is_included = earlier
+                .outline
                 .timestamps
                 .as_ref()
                 .is_some_and(|range| timestamps.contains(range.start()));
@@ -214,33 +220,43 @@ impl ProducerAccount {
     }
 
     /// Counts the result for a request. A response that comes too late still proves that the records were appended.
-    pub(crate) fn add_result(&mut self, request: PduId, error: i64, response: &Facts) {
+    /// Returns `None` if the batch is unknown, or may be in the log despite an error.
+    pub(super) fn add_result(&mut self, request: PduId, error: i64, response: &Facts) -> Option<BatchResult> {
         let Some(index) = self.open.iter().position(|batch| batch.request.pdu == request) else {
             self.acknowledged = None;
             self.failed = None;
-            return;
+            return None;
         };
         let records = u64::from(self.open[index].records);
         // A producer that has closed its connection does not learn the result.
         let told = if response.is_too_late { 0 } else { records };
         if error == 0 {
             self.acknowledged = self.acknowledged.map(|count| count + told);
-            self.open[index].outcome = Outcome::Acknowledged;
-            if !response.is_too_late && response.now - self.open[index].request.time < LATE_RESPONSE {
+            let batch = &mut self.open[index];
+            batch.outcome = Outcome::Acknowledged;
+            let result = BatchResult::Acknowledged(batch.outline.clone(), batch.request);
+            if !response.is_too_late && response.now - batch.request.time < LATE_RESPONSE {
                 self.open.remove(index);
             }
             self.open.retain(|batch| response.now - batch.request.time < WINDOW);
-        } else {
-            self.failed = self.failed.map(|count| count + told);
-            self.open[index].outcome = Outcome::Failed(error);
+            return Some(result);
         }
+
+        self.failed = self.failed.map(|count| count + told);
+        if AFTER_APPEND.contains(&error) {
+            self.open[index].outcome = Outcome::FailedAfterAppend;
+            return None;
+        }
+        let batch = self.open.remove(index)?;
+        self.open.shrink_to_fit();
+        Some(BatchResult::Rejected(batch.outline))
     }
 }
 
 impl OpenBatch {
     /// Whether the response has an error.
     const fn has_failed(&self) -> bool {
-        matches!(self.outcome, Outcome::Failed(_))
+        matches!(self.outcome, Outcome::FailedAfterAppend)
     }
 
     /// Whether the records have reached the broker, and nothing shows that it has left them out of its log.
@@ -248,31 +264,22 @@ impl OpenBatch {
         match self.outcome {
             Outcome::Pending => connections.get(self.connection).is_closed_after_requests(),
             Outcome::Unread => false,
-            Outcome::Acknowledged => true,
-            Outcome::Failed(code) => AFTER_APPEND.contains(&code),
+            Outcome::Acknowledged | Outcome::FailedAfterAppend => true,
         }
     }
 
-    /// Whether the first record of a `later` batch is one of this batch.
+    /// Whether a `later` batch begins with the first record of this one.
     fn starts(&self, later: &OpenBatch, connections: &Connections) -> bool {
-        let (Some(own), Some(other)) = (&self.timestamps, &later.timestamps) else {
+        let (Some(own), Some(other)) = (&self.outline.timestamps, &later.outline.timestamps) else {
             return false;
         };
-        match self.outcome {
-            // The next batch may begin in the millisecond in which this one ends, and must not count as a duplicate.
-            Outcome::Failed(code) if AFTER_APPEND.contains(&code) => return own.start() == other.start(),
-            Outcome::Failed(_) => return own.contains(other.start()),
-            _ => {}
+        // The next batch may begin in the millisecond in which this one ends, and must not count as a duplicate.
+        if self.has_failed() {
+            return own.start() == other.start();
         }
         // Two producers with the same client id may create records in the same millisecond.
         let is_given_up =
             connections.get(self.connection).is_closed() || later.request.time - self.request.time >= SAME_EVENT;
         own.start() == other.start() && self.connection != later.connection && is_given_up
     }
-}
-
-/// The timestamps of the records in a batch. Returns `None` in the formats that have none in the header.
-fn timestamp_range(header: &BatchHeader) -> Option<RangeInclusive<i64>> {
-    let first = header.base_timestamp().filter(|millis| *millis > 0)?;
-    Some(first..=header.max_timestamp()?.max(first))
 }

@@ -4,9 +4,10 @@ use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_
 use kraft_protocol::util::PduId;
 
 use super::acknowledged;
-use super::producer_account::{Duplicates, ProducerAccount};
+use super::producer_account::{BatchResult, Duplicates, ProducerAccount};
 use super::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
-use crate::facts::{Facts, FetchedPartition, PartitionEntry};
+use super::rejections::{BatchOutline, Rejections};
+use crate::facts::{ClientKey, Facts, FetchedPartition, PartitionEntry, TopicPartition};
 use crate::thresholds::LATE_RESPONSE;
 use crate::{State, Transition};
 
@@ -34,12 +35,17 @@ pub fn apply(facts: &Facts, state: &mut State) {
 fn on_sent(partition: &PartitionEntry, request: &Facts, state: &mut State) -> Option<Duplicates> {
     let target = partition.target(&state.names)?;
     let key = (request.client, target);
-    let before = acknowledged::at_other_server(target, request, state);
+    // Without its header, nothing tells whether the batch is an idempotent retry.
+    let before = partition
+        .first_batch()
+        .and_then(|_| acknowledged::at_other_server(target, request, state));
+    let outline = BatchOutline::of(partition);
+    update_rejections(key, state, |rejections| rejections.on_sent(&outline));
     let account = state
         .partitions
         .producer_accounts
         .get_or_insert_with(key, ProducerAccount::new);
-    account.add_batch(target, partition, request, before, &state.connections)
+    account.add_batch(target, outline, request, before, &state.connections)
 }
 
 /// Counts a result in the response to the Produce `request`.
@@ -47,7 +53,8 @@ fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state
     let Some(target) = partition.target(&state.names) else {
         return;
     };
-    let Some(account) = state.partitions.producer_accounts.get_mut(&(response.client, target)) else {
+    let key = (response.client, target);
+    let Some(account) = state.partitions.producer_accounts.get_mut(&key) else {
         return;
     };
     if account.has_given_up(request) {
@@ -55,9 +62,32 @@ fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state
         return;
     }
     let before = account.acknowledged_before(request);
-    account.add_result(request, partition.error.into(), response);
+    let error = partition.error.into();
+    match account.add_result(request, error, response) {
+        Some(BatchResult::Acknowledged(batch, request)) => update_rejections(key, state, |rejections| {
+            rejections.on_acknowledged(&batch, request, response.connection);
+        }),
+        // A batch whose header is missing or invalid has no records to count.
+        Some(BatchResult::Rejected(batch)) if batch.records > 0 => {
+            state.partitions.rejections.entry(key);
+            update_rejections(key, state, |rejections| {
+                rejections.on_rejected(batch, error, response);
+            });
+        }
+        Some(BatchResult::Rejected(_)) | None => {}
+    }
     if let (Some(offset), false) = (partition.base_offset(), response.is_too_late) {
         acknowledged::on_append(target, offset, before, response, state);
+    }
+}
+
+/// Changes the rejections of a producer in a partition, if it has any, and removes their entry once none is left.
+fn update_rejections(key: (ClientKey, TopicPartition), state: &mut State, update: impl FnOnce(&mut Rejections)) {
+    let all = &mut state.partitions.rejections;
+    let Some(rejections) = all.get_mut(&key) else { return };
+    update(rejections);
+    if rejections.is_empty() {
+        all.remove(&key);
     }
 }
 
@@ -91,8 +121,7 @@ fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, s
     let mut on_change = |change| state.transitions.push(Transition::Reader(key, change));
     let connection = state.connections.get(response.connection);
     let config = connection.fetch.config;
-    let requested = connection.fetch.offsets.get(&partition.key()).copied();
-    let position = requested.or_else(|| Some(partition.first_batch()?.base_offset));
+    let position = connection.fetch.position(partition);
     let fetched = partition.to_fetched(position.unwrap_or(-1), config.is_read_committed, &state.names);
 
     let accounts = &mut state.partitions.reader_accounts;

@@ -27,11 +27,13 @@ use crate::{
 rules! {
     /// Fires when a response has an error code that clients do not retry for this API, or an unknown one, whether for
     /// the whole request or for one topic, partition or group. Errors that clients expect, such as
-    /// TOPIC_ALREADY_EXISTS, do not count.
+    /// TOPIC_ALREADY_EXISTS, do not count. Rejected records stay a problem unless the capture shows that they were sent
+    /// again, whole or in parts. The application may have handled the error, for example with a dead letter topic.
     problem REQUESTS_REJECTED = "requests_rejected", "Requests fail with an error that is not retriable";
     /// Fires when a response has a retriable error code, for the whole request or for one topic, partition or group.
     /// Redirects to another broker only count if the client keeps getting them. Brief errors are normal during leader
-    /// changes, coordinator moves and topic creation.
+    /// changes, coordinator moves and topic creation. Records that get such an error and are not sent again stay a
+    /// warning, if the producer's library keeps their timestamps for a retry.
     problem REQUESTS_RETRIED = "requests_retried", "Requests fail with a retriable error";
 }
 
@@ -214,6 +216,10 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         if !is_regular_api(facts.kind.key) {
             failure = failure.outcome(REJECTED_OUTCOME).separate_for(facts.server);
             failure.attributes.server = Some(facts.server);
+        }
+        // Records may be lost for several reasons, and each needs its own cause.
+        if facts.kind.key == PRODUCE_REQUEST.key {
+            failure = failure.separate_for(error.code);
         }
         return failure.of(detail).lasting(Persistence::Final).setback();
     }

@@ -38,7 +38,7 @@ rules! {
 
 const OUT_OF_RANGE: i64 = code("OFFSET_OUT_OF_RANGE");
 const UNLOCKED: i64 = code("INVALID_RECORD_STATE");
-const FENCED: [i64; 2] = [code("INVALID_PRODUCER_EPOCH"), code("PRODUCER_FENCED")];
+pub(super) const FENCED: [i64; 2] = [code("INVALID_PRODUCER_EPOCH"), code("PRODUCER_FENCED")];
 /// Kafka 4 answers like this if it has aborted the transaction that a producer wants to commit (KIP-890).
 const ABORTED: i64 = code("INVALID_TXN_STATE");
 

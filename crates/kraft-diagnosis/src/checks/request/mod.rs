@@ -4,6 +4,7 @@ pub(crate) mod access;
 mod coordinator;
 pub(super) mod errors;
 mod irreversible;
+pub(super) mod lost;
 mod misdirected;
 mod operations;
 mod quota;

@@ -1,4 +1,4 @@
-//! The causes for records that a broker rejects. Some stay lost, even if it accepts later ones.
+//! The causes for records that a broker rejects.
 
 use kraft_protocol::bytes::FieldId;
 use kraft_protocol::schema::error_codes::{ErrorCode, code};
@@ -14,7 +14,7 @@ rules! {
     /// Fires when a Produce response has MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE, INVALID_RECORD, CORRUPT_MESSAGE,
     /// INVALID_TIMESTAMP, INVALID_REQUIRED_ACKS, UNSUPPORTED_COMPRESSION_TYPE or POLICY_VIOLATION. MESSAGE_TOO_LARGE
     /// does not count for a large batch of several records from the Java producer, which splits it and retries.
-    note RECORDS_REJECTED = "records_rejected", Error, Response, "Broker rejects records";
+    cause RECORDS_REJECTED = "records_rejected", Error, Response, "Broker rejects records";
     /// Fires when a Produce response has NOT_ENOUGH_REPLICAS or NOT_ENOUGH_REPLICAS_AFTER_APPEND for a partition,
     /// unless the error message says that the broker could not verify a transaction.
     cause NOT_ENOUGH_REPLICAS = "not_enough_replicas", Error, Response, "Partition has too few in-sync replicas (ISR)";
@@ -25,7 +25,7 @@ const TOO_LARGE: i64 = code("MESSAGE_TOO_LARGE");
 const INVALID: i64 = code("INVALID_RECORD");
 const INVALID_TIMESTAMP: i64 = code("INVALID_TIMESTAMP");
 
-/// The errors after which the records are lost.
+/// The errors that are about the batch itself.
 const CODES: [i64; 8] = [
     TOO_LARGE,
     code("RECORD_LIST_TOO_LARGE"),

@@ -230,7 +230,8 @@ fn a_busy_broker_has_only_the_planted_faults_also_with_dropped_packets() {
     for (drops_per_1000, found) in [(0, 3), (1, 2), (20, 2)] {
         let mut kept = frames.clone();
         kept.retain(|_| random.below(1000) >= drops_per_1000);
-        let faults = faults_in_crowd(&pcap(&kept));
+        let mut faults = faults_in_crowd(&pcap(&kept));
+        faults.sort_by_key(|fault| PLANTED.iter().position(|(rule, _)| rule == fault));
         assert_eq!(
             faults,
             PLANTED.map(|(rule, _)| rule)[..found],

@@ -7,6 +7,7 @@ use kraft_report::{Report, Verdict};
 use kraft_testing::recordings::{alarms, only_alarm};
 use kraft_testing::reports::report;
 use kraft_testing::scenario::HOST_2;
+use kraft_testing::scenes::clients::exchange_metadata;
 
 use super::past::Producer;
 
@@ -124,7 +125,8 @@ fn a_slow_server_is_one_entry_for_all_clients_with_the_numbers_of_its_period() {
 fn an_error_is_only_a_warning_once_its_client_has_moved_on() {
     let report_if_working = |client_id| {
         let mut producer = Producer::new();
-        producer.send(1, TOPIC_AUTHORIZATION_FAILED, 0).switch_to(client_id);
+        exchange_metadata(&mut producer.scenario, producer.connection, TOPIC_AUTHORIZATION_FAILED);
+        producer.switch_to(client_id);
         for _ in 0..60 {
             producer.scenario.pause(1000);
             producer

@@ -28,7 +28,7 @@ const RECOVERING: [(&str, ReportSection, &str); 5] = [
 const CONNECTIVITY: &[(&str, ReportSection, &str)] = RECOVERING.split_at(3).0;
 
 /// Captures in which a problem lasts although something else succeeds: file, section, rule, and part of the text.
-const UNRESOLVED: [(&str, ReportSection, &str, &str); 14] = [
+const UNRESOLVED: [(&str, ReportSection, &str, &str); 13] = [
     (
         "down-twice.pcap",
         Problems,
@@ -52,12 +52,6 @@ const UNRESOLVED: [(&str, ReportSection, &str, &str); 14] = [
         Problems,
         "access_denied",
         "Client rdkafka (user alice) is not authorized for WRITE on topic orders",
-    ),
-    (
-        "seventeenth.pcap",
-        Problems,
-        "records_rejected",
-        "is too large for topic orders",
     ),
     (
         "tls-on-9092.pcap",

@@ -4,6 +4,7 @@ mod access;
 mod coordinator;
 mod errors;
 mod irreversible;
+mod lost;
 mod misdirected;
 mod quota;
 mod records;
@@ -32,6 +33,7 @@ pub(super) const PAIRS: &[&[Pair]] = &[
 pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("access_denied", "captures/faults/problem-no-cluster-action-3.3.pcap"),
     Example::capture("address_of_other_broker", "captures/faults/broker-ports-crossed.pcap"),
+    Example::capture("api_versions_error_not_v0", "captures/faults/api-versions-refused.pcap.zst"),
     Example::capture("api_versions_failed", "captures/protocol/software-version.pcap"),
     Example::capture("api_versions_unsupported", "captures/protocol/ok-resp-apiversions-refusal-not-v0.pcap"),
     Example::capture("client_blocks_upgrade", "captures/versions/old-clients-3.9.pcap"),

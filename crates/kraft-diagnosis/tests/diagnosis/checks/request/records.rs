@@ -8,7 +8,7 @@ use kraft_testing::reports::{problem_rules, report};
 use kraft_testing::scenario::Scenario;
 use kraft_testing::scenes::clients::{connect_client, produce, produce_request, produce_response};
 use kraft_testing::scenes::progress::{NOTHING, Produce, produce_records, reported_rules};
-use kraft_testing::sections::ReportSection::Resolved;
+use kraft_testing::sections::ReportSection::{Problems, Resolved};
 use kraft_testing::sections::listed_rules;
 
 use crate::checks::pair::Pair;
@@ -64,7 +64,7 @@ fn a_batch_that_is_accepted_in_the_end_leaves_no_problem() {
 }
 
 #[test]
-fn a_rejection_is_resolved_once_the_producer_succeeds_whether_or_not_it_has_retried() {
+fn a_rejection_is_only_resolved_if_the_same_record_is_accepted() {
     const MESSAGE_TOO_LARGE: i16 = 10;
     const NOT_ENOUGH_REPLICAS: i16 = 19;
     // A record with the same timestamp is a retry.
@@ -84,9 +84,9 @@ fn a_rejection_is_resolved_once_the_producer_succeeds_whether_or_not_it_has_retr
         }
         scenario
     };
-    for newer_by_ms in [0, 1] {
+    for (newer_by_ms, section) in [(0, Resolved), (1, Problems)] {
         let report = report(&accepted_after(MESSAGE_TOO_LARGE, newer_by_ms));
-        assert_eq!(listed_rules(&report), [(Resolved, "records_rejected")]);
+        assert_eq!(listed_rules(&report), [(section, "records_rejected")]);
     }
     assert_eq!(
         reported_rules(&accepted_after(NOT_ENOUGH_REPLICAS, 1)),
