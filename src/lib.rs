@@ -73,6 +73,6 @@ pub use kraft_protocol::object_tree::{DecodedField, Value};
 pub use kraft_protocol::util::{RedactableText, TimeDelta, Timestamp};
 pub use kraft_report::{
     CaptureSummary, Cause, Cell, Cells, ComponentName, Entry, Event, EvidenceItem, GroupLag, HiddenEntries, Importance,
-    Interval, Lane, LaneSegment, LaneState, Narrowing, NotRead, NotReadReason, ProblemUpdate, Report, RuleName, Style,
-    Timeline, Verdict,
+    Interval, Lane, LaneSegment, LaneState, Narrowing, NotRead, NotReadReason, PrecedingChange, ProblemUpdate, Report,
+    RuleName, Style, Timeline, Verdict,
 };

@@ -186,6 +186,16 @@ pub(crate) const COMMON_VIEWS: &[CommonView] = &[
         members: &["AlterConfigsResponse", "IncrementalAlterConfigsResponse"],
         fields: &["Responses", "ErrorCode", "ResourceType", "ResourceName"],
     },
+    // The user, the client id or the address that a quota is for.
+    CommonView {
+        name: "QuotaEntityPart",
+        members: &[
+            "AlterClientQuotasRequest.Entries.Entity",
+            "AlterClientQuotasResponse.Entries.Entity",
+            "ClientQuotaRecord.Entity",
+        ],
+        fields: &["EntityType", "EntityName"],
+    },
     // A message that carries, acknowledges or asks for the records of partitions.
     CommonView {
         name: "DataMessage",

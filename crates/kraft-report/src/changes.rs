@@ -69,7 +69,7 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
 }
 
 /// `Topic orders was deleted by cleanup-job on 10.0.0.7`.
-fn describe_cluster_change(recorded: &RecordedChange) -> Sentence {
+pub(crate) fn describe_cluster_change(recorded: &RecordedChange) -> Sentence {
     let author = recorded.author.map(describe_author);
     say!(
         "{change}{author}",

@@ -15,6 +15,7 @@ use kraft_state::{ReaderId, State};
 
 use super::cell::{Cell, Cells};
 use super::filter;
+use super::preceding::{ChangeHistory, PrecedingChange};
 use super::row_entries::error_codes;
 use super::rule_name::RuleName;
 use crate::scope::Labels;
@@ -67,6 +68,10 @@ pub struct Entry {
     /// The error codes that servers have sent in the latest failures of the entry and of its related entries.
     #[serde(default)]
     pub errors: Vec<i64>,
+    /// The last changes of a config, an ACL or a quota, and the deletions, that came in the minute before the entry and
+    /// concern its topics, groups or clients. They need not be its cause.
+    #[serde(default)]
+    pub preceded_by: Vec<PrecedingChange>,
     /// The suggested fix. May be empty.
     pub remedy: RedactableText,
     /// The start of `remedy`, as far as that is only the fixed advice for an error code. It may not apply here, so only a
@@ -269,6 +274,7 @@ pub(crate) struct EntryBuilder<'a> {
     shared_ids: HashSet<Name>,
     /// The broker ids that several clusters use.
     shared_node_ids: HashSet<i32>,
+    changes: ChangeHistory<'a>,
 }
 
 impl<'a> EntryBuilder<'a> {
@@ -279,6 +285,7 @@ impl<'a> EntryBuilder<'a> {
             inferred_ids: state.names.inferred_topics(),
             shared_ids: state.shared_client_ids(),
             shared_node_ids: state.shared_node_ids(),
+            changes: ChangeHistory::new(state),
         }
     }
 
@@ -355,6 +362,7 @@ impl<'a> EntryBuilder<'a> {
             pause: main.episode.failure.is_pause(),
             damage: group.members.iter().any(|member| member.is_damage()),
             errors: distinct_errors(group),
+            preceded_by: self.changes.before(group),
             remedy,
             generic_remedy: generic_remedy(&main.headline, names),
             who: parties

@@ -108,6 +108,9 @@ impl NameMasker {
         }
         self.mask_text(&mut entry.affected);
         self.mask_text(&mut entry.remedy);
+        for change in &mut entry.preceded_by {
+            self.mask_text(&mut change.text);
+        }
         for related in &mut entry.related {
             self.mask_entry(related);
         }

@@ -18,7 +18,6 @@ use crate::facts::{
 use crate::group::update_group;
 use crate::is_fetch_api;
 use crate::partition::update_progress;
-use crate::timeline::cluster_changes::Author;
 
 /// The requests with which a client looks up a topic, a group or a transactional id.
 const LOOKUP_REQUESTS: [u16; 3] = [
@@ -180,7 +179,7 @@ fn apply_other(facts: &Facts, state: &mut State) -> RequestInfo {
         // has recorded by id is recognized as the same change.
         merge_named_topics(facts.id, state);
         for change in admin::confirmed(facts.message, requested, &state.names) {
-            state.record_cluster_change(change, Some(Author::of(facts)), facts.pdu_ref());
+            state.record_requested_change(change, facts);
         }
     }
     RequestInfo::Other

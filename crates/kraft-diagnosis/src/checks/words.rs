@@ -2,7 +2,9 @@
 
 use kraft_protocol::schema::values::{ACL_OPERATIONS, CONFIG_RESOURCES, PERMISSION_TYPES, RESOURCE_TYPES, enum_name};
 use kraft_protocol::util::{Name, NameKind};
-use kraft_state::facts::{Acl, BrokerList, ChangeSubject, ClientKey, ConfigKey, ResponseError};
+use kraft_state::facts::{
+    Acl, BrokerList, ChangeSubject, ClientKey, ConfigKey, QuotaEntity, QuotaTarget, ResponseError,
+};
 use kraft_state::{ClientRole, State};
 
 use super::context::Context;
@@ -133,6 +135,7 @@ pub fn change_subject(subject: ChangeSubject) -> Sentence {
         ChangeSubject::Config(key) => config(key),
         ChangeSubject::Acl(entry) => acl(entry),
         ChangeSubject::AclId(id) => say!("The ACL with id {id}", id = Argument::Uuid(id)),
+        ChangeSubject::Quota(entity, name) => quota(entity, name),
         ChangeSubject::Group(group) => say!("Group {group}", group),
         ChangeSubject::CommittedOffset(group, target) => say!("The offset of group {group} in {target}", group, target),
         ChangeSubject::LogStart(target) => say!("The log start offset of {target}", target),
@@ -158,6 +161,21 @@ fn config(key: ConfigKey) -> Sentence {
         Some(resource) => say!("Config {name} of {kind} {resource}", name, kind, resource),
         None => say!("Config {name} of all {kind}s", name, kind),
     }
+}
+
+/// `Quota producer_byte_rate for user alice for all client ids`.
+fn quota(entity: QuotaEntity, name: Name) -> Sentence {
+    let describe = |target: Option<QuotaTarget>, one: &'static str, all: &'static str| match target? {
+        QuotaTarget::Named(name) => Some(say!(" for {one} {name}", one, name)),
+        QuotaTarget::Default => Some(say!(" for {all}", all)),
+    };
+    say!(
+        "Quota {name}{user}{client}{host}",
+        name,
+        user = describe(entity.user, "user", "all users"),
+        client = describe(entity.client_id, "client", "all client ids"),
+        host = describe(entity.host, "address", "all addresses")
+    )
 }
 
 /// `The ACL ALLOW READ for User:alice on TOPIC orders`.

@@ -9,6 +9,7 @@ use kraft_protocol::util::Timestamp;
 
 use super::lines::{FAINT, INDENT, Lines, NORMAL, Style, TimeFormat, with_full_stop};
 use crate::entry::{Entry, MAX_LISTED};
+use crate::preceding::PrecedingChange;
 use crate::updates::ProblemUpdate;
 
 /// The label of a line of an entry.
@@ -19,6 +20,7 @@ pub(crate) enum Label {
     Errors,
     Affected,
     When,
+    Before,
     Fix,
     Related,
     Packets,
@@ -33,6 +35,7 @@ impl Label {
             Label::Errors => "Errors",
             Label::Affected => "Affected",
             Label::When => "When",
+            Label::Before => "Before",
             Label::Fix => "Fix",
             Label::Related => "Related",
             Label::Packets => "Packets",
@@ -68,6 +71,7 @@ impl Entry {
     ) -> Vec<LabeledLine> {
         let mut lines = self.explanation();
         lines.push((Label::When, self.when(time_format, "")));
+        lines.extend(self.changes_before());
         lines.extend(self.fix(is_verbose));
 
         let mut omitted = 0;
@@ -120,6 +124,13 @@ impl Entry {
             lines.push((Label::Affected, self.affected.to_string()));
         }
         lines
+    }
+
+    /// `Topic orders was deleted by cleanup on 10.0.0.7, 2.1 s earlier (frame 175)`, for each preceding change.
+    fn changes_before(&self) -> Vec<LabeledLine> {
+        let describe = |change: &PrecedingChange| format!("{} (frame {}).", change.text, change.frame);
+        let changes = self.preceded_by.iter();
+        changes.map(|change| (Label::Before, describe(change))).collect()
     }
 
     fn fix(&self, is_verbose: bool) -> Option<LabeledLine> {
@@ -223,7 +234,13 @@ impl ProblemUpdate {
         let when = (Label::When, entry.when(TimeFormat { has_date: false }, " UTC"));
         let mut labeled = vec![when];
         if !self.is_closed {
-            labeled = [entry.explanation(), labeled, Vec::from_iter(entry.fix(false))].concat();
+            labeled = [
+                entry.explanation(),
+                labeled,
+                entry.changes_before(),
+                Vec::from_iter(entry.fix(false)),
+            ]
+            .concat();
         }
         entry.add_lines(&labeled, &mut lines);
         lines.write(out)

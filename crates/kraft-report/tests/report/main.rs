@@ -9,6 +9,7 @@ mod mask;
 mod numbers;
 mod overview;
 mod parts;
+mod preceding;
 mod produced;
 mod proof;
 mod quorum;

@@ -282,7 +282,7 @@ fn apply_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State
             true
         });
         for change in changes {
-            state.record_cluster_change(change, None, at);
+            state.record_cluster_change(change, at);
         }
     }
 }

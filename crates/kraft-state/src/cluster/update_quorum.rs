@@ -19,7 +19,6 @@ use crate::facts::{
 };
 use crate::thresholds::{QUIET, REPEATED, SAME_EVENT};
 use crate::timeline::changes::Change;
-use crate::timeline::cluster_changes::Author;
 use crate::{Occurrences, State, Transition};
 
 /// The error codes that prove that a server has accepted the cluster id of a request, because it checks that first.
@@ -658,9 +657,8 @@ impl QuorumUpdater<'_> {
             VoterChange::Update => None,
         };
         if let Some(value) = value {
-            let author = Some(Author::of(self.facts));
             self.state
-                .record_cluster_change(ChangeSubject::Voter(node).becomes(value), author, self.facts.pdu_ref());
+                .record_requested_change(ChangeSubject::Voter(node).becomes(value), self.facts);
         }
         self.quorum().apply_voter_change(node, change);
 
@@ -740,7 +738,7 @@ impl QuorumUpdater<'_> {
             let is_change = matches!(entry.record, LogRecord::Voters { .. }) && !is_same && !entry.in_snapshot;
             if is_change && !self.state.is_replayed(entry, facts) {
                 let change = ChangeSubject::Voters.becomes(ChangeValue::Brokers(voters[..].into()));
-                self.state.record_cluster_change(change, None, facts.pdu_ref());
+                self.state.record_cluster_change(change, facts.pdu_ref());
             }
         }
     }

@@ -14,10 +14,12 @@ use kraft_protocol::views::{
 
 use super::errors::TopicPartition;
 use super::metadata::{named_partitions, resolve_topic};
+use super::quotas::{self, QuotaEntity};
 use super::replicas::{BrokerIds, read_broker_ids};
 
 /// The ids of the requests that change the cluster.
-pub(crate) const REQUESTS: [u16; 10] = [
+pub(crate) const REQUESTS: [u16; 11] = [
+    ALTER_CLIENT_QUOTAS_REQUEST.id,
     CREATE_TOPICS_REQUEST.id,
     DELETE_TOPICS_REQUEST.id,
     CREATE_PARTITIONS_REQUEST.id,
@@ -31,7 +33,8 @@ pub(crate) const REQUESTS: [u16; 10] = [
 ];
 
 /// The ids of the metadata records that [`add_logged`] reads.
-pub(crate) const RECORDS: [u16; 6] = [
+pub(crate) const RECORDS: [u16; 7] = [
+    CLIENT_QUOTA_RECORD.id,
     TOPIC_RECORD.id,
     REMOVE_TOPIC_RECORD.id,
     PARTITION_RECORD.id,
@@ -56,6 +59,8 @@ pub enum ChangeSubject {
     Acl(Acl),
     /// The existence of the ACL with this id, by which the metadata log removes it.
     AclId([u8; 16]),
+    /// The value of the quota with this name, such as `producer_byte_rate`.
+    Quota(QuotaEntity, Name),
     /// The existence of a group.
     Group(Name),
     /// The committed offset of a group in a partition.
@@ -204,6 +209,7 @@ pub(crate) fn requested(request: StructView, names: &NameTable) -> Vec<ClusterCh
     match Body::new(request) {
         Body::CreateTopicsRequest(request) => requested_topics(request, names),
         Body::CreatePartitionsRequest(request) => requested_partition_counts(request, names),
+        Body::AlterClientQuotasRequest(request) => quotas::requested(request, names),
         Body::CreateAclsRequest(request) => requested_acls(request, names),
         Body::AlterPartitionReassignmentsRequest(request) => requested_reassignments(request, names),
         Body::AlterConfigsRequest(request) => requested_configs(request.into(), names),
@@ -269,6 +275,7 @@ pub(crate) fn confirmed(response: StructView, requested: &[ClusterChange], names
         }
         Body::AlterConfigsResponse(response) => altered_configs(response.into(), requested, names),
         Body::IncrementalAlterConfigsResponse(response) => altered_configs(response.into(), requested, names),
+        Body::AlterClientQuotasResponse(response) => quotas::confirmed(response, requested, names),
         Body::CreateAclsResponse(response) => created_acls(response, requested),
         Body::DeleteTopicsResponse(response) => deleted_topics(response, names),
         Body::DeleteGroupsResponse(response) => deleted_groups(response, names),
@@ -405,6 +412,7 @@ fn logged_change(record: Body, names: &NameTable) -> Option<ClusterChange> {
             let subject = config_subject(record.resource_type()?, record.resource_name(), record.name(), names)?;
             subject.becomes(config_change(None, record.value_field()?, names))
         }
+        Body::ClientQuotaRecord(record) => quotas::logged(record, names)?,
         Body::AccessControlEntryRecord(record) => read_acl(record.into(), names)?.becomes(ChangeValue::Created(None)),
         Body::RemoveAccessControlEntryRecord(record) => {
             ChangeSubject::AclId(record.id()?).becomes(ChangeValue::Deleted)

@@ -13,6 +13,7 @@ pub mod offsets;
 mod partitions;
 pub mod produce;
 pub mod quorum;
+mod quotas;
 pub mod redirects;
 mod registration;
 mod replicas;
@@ -34,6 +35,7 @@ pub use metadata::{BrokerAddress, BrokerList, TopicLayout};
 pub use partitions::{HIGH_WATERMARK, PartitionEntry, PartitionKey, read_partitions};
 pub use produce::{Acknowledgment, ProducerSettings};
 pub use quorum::{LeaderAndEpoch, PendingQuorumRequest, QuorumContent, QuorumMessage, Vote, VoterChange};
+pub use quotas::{QuotaEntity, QuotaTarget};
 pub use registration::{
     HeartbeatRequest, HeartbeatResponse, Registration, RegistrationOrigin, SupportedFeature, listener_protocols,
     offline_directories, unknown_security_protocols,

@@ -1,4 +1,4 @@
-//! The changes of topics, configs, ACLs, voters, leaders and ISRs, and who has made them.
+//! The changes of topics, configs, ACLs, quotas, voters, leaders and ISRs, and who has made them.
 //!
 //! A capture may show one change three times: in the response to an admin client, in the Envelope with which a broker
 //! has forwarded the request, and in the metadata log. It is stored once.
@@ -7,7 +7,7 @@ use std::hash::BuildHasher;
 use std::mem::{Discriminant, discriminant};
 
 use foldhash::quality::FixedState;
-use kraft_protocol::util::{BoundedMap, Cache, Name, NameTable, PduRef, Timestamp};
+use kraft_protocol::util::{BoundedMap, Cache, FrameRef, Name, NameTable, PduRef, Timestamp};
 
 use crate::facts::{ChangeSubject, ChangeValue, ClientKey, ClusterChange, Facts, NO_LEADER};
 use crate::partition::replicas::PartitionChange;
@@ -39,7 +39,7 @@ pub struct Author {
 
 impl Author {
     /// The sender of the request of a message.
-    pub(crate) const fn of(facts: &Facts) -> Author {
+    const fn of(facts: &Facts) -> Author {
         Author {
             client: facts.client,
             user: facts.user,
@@ -54,6 +54,8 @@ pub struct RecordedChange {
     pub change: ClusterChange,
     /// The client that has requested it; `None` if only the metadata log shows it.
     pub author: Option<Author>,
+    /// The request for the change, or else the first message that shows it.
+    pub at: FrameRef,
     /// The number of further changes of its kind at that time, which are not listed.
     pub similar: u32,
 }
@@ -124,6 +126,12 @@ impl ClusterChanges {
         self.all.get(&id).or_else(|| Some(&self.folded.get(&id)?.0))
     }
 
+    /// All changes that are stored, in no particular order.
+    pub fn iter(&self) -> impl Iterator<Item = &RecordedChange> {
+        let folded = self.folded.values().map(|(recorded, _)| recorded);
+        self.all.values().chain(folded)
+    }
+
     /// The changes that are only counted in the whole timeline, each with the message that shows it.
     pub fn folded(&self) -> impl Iterator<Item = (ClusterChangeId, PduRef)> {
         self.folded.iter().map(|(id, (_, at))| (id, *at))
@@ -136,7 +144,13 @@ impl ClusterChanges {
 
     /// Stores a change and returns its id. If its burst already has the maximum number of listed changes, it is
     /// folded into the last of those.
-    fn add(&mut self, change: ClusterChange, author: Option<Author>, at: PduRef) -> ClusterChangeId {
+    fn add(
+        &mut self,
+        change: ClusterChange,
+        author: Option<Author>,
+        at: PduRef,
+        requested: Option<FrameRef>,
+    ) -> ClusterChangeId {
         let now = at.time;
         let id = ClusterChangeId(self.next_id);
         self.next_id = self.next_id.wrapping_add(1);
@@ -159,6 +173,7 @@ impl ClusterChanges {
         let recorded = RecordedChange {
             change,
             author,
+            at: requested.unwrap_or(at.frame_ref()),
             similar: 0,
         };
         if burst.listed < max_listed {
@@ -201,8 +216,26 @@ fn fingerprint(value: &ChangeValue) -> u64 {
 }
 
 impl State {
-    /// Records a change that the newest PDU shows. `author` is `None` for a change in the metadata log.
-    pub(crate) fn record_cluster_change(&mut self, change: ClusterChange, author: Option<Author>, at: PduRef) {
+    /// Records a change that the newest PDU, a `response`, confirms. It may have taken effect before that response.
+    pub(crate) fn record_requested_change(&mut self, change: ClusterChange, response: &Facts) {
+        let requested = response
+            .request
+            .and_then(|request| self.capture.pdus.frame_ref(request));
+        self.record_change(change, Some(Author::of(response)), response.pdu_ref(), requested);
+    }
+
+    /// Records a change that the newest PDU shows without its author, as the metadata log does.
+    pub(crate) fn record_cluster_change(&mut self, change: ClusterChange, at: PduRef) {
+        self.record_change(change, None, at, None);
+    }
+
+    fn record_change(
+        &mut self,
+        change: ClusterChange,
+        author: Option<Author>,
+        at: PduRef,
+        requested: Option<FrameRef>,
+    ) {
         let subject = change.subject.named(&self.names);
         let value = fingerprint(&change.value);
         let latest = self.timeline.cluster_changes.latest.get(&subject).copied();
@@ -216,7 +249,7 @@ impl State {
         // A request that appends to a list or subtracts from it does not show the resulting value, so such an edit
         // cannot be recognized as a revert.
         let is_edit = change.value == ChangeValue::Edited;
-        let id = self.timeline.cluster_changes.add(change, author, at);
+        let id = self.timeline.cluster_changes.add(change, author, at, requested);
         let previous = latest.map(|latest| latest.value);
         let new_value = LatestValue {
             id,
@@ -254,7 +287,7 @@ impl State {
         ];
         for (subject, value) in values {
             if let Some(value) = value {
-                self.record_cluster_change(subject.becomes(value), None, at);
+                self.record_cluster_change(subject.becomes(value), at);
             }
         }
         self.transitions.push(Transition::Partition(change));
