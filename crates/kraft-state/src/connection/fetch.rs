@@ -52,6 +52,13 @@ impl FetchState {
         !self.config.has_session || self.added.binary_search(&partition).is_ok()
     }
 
+    /// The offset from which the client has fetched a partition in a Fetch response. If its fetch session has had that
+    /// offset since before the capture, the first batch stands for it. Returns `None` if there is no batch either.
+    pub(crate) fn position(&self, partition: &PartitionEntry) -> Option<i64> {
+        let requested = self.offsets.get(&partition.key()).copied();
+        requested.or_else(|| Some(partition.first_batch()?.base_offset))
+    }
+
     /// The high watermark of a partition in a Fetch response, minus the offset that the client fetched from.
     ///
     /// Returns `None` if either of them is unknown.

@@ -16,7 +16,6 @@ use crate::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restar
 use crate::latency::patterns::CommitProgress;
 use crate::latency::tracker::FetchStats;
 use crate::occurrences::{RepeatedOffset, UsualDelay};
-use crate::timeline::cluster_changes::Author;
 use crate::{State, Transition};
 
 impl State {
@@ -31,6 +30,16 @@ impl State {
         };
         let requested = self.connection(last.connection).fetch.offsets.get(&last.key);
         requested.copied().unwrap_or(last.fetch_offset) == rewinds.offset
+    }
+
+    /// Whether a consumer gets a partition only because its fetch session remembers it: no captured request names it.
+    pub fn is_only_in_session(&self, client: ClientKey, target: TopicPartition) -> bool {
+        let consumed = self.partitions.consumed.get(&(client, target));
+        let Some(last) = consumed.and_then(|consumed| consumed.last) else {
+            return false;
+        };
+        let connection = self.connection(last.connection);
+        connection.fetch.config.has_session && connection.fetch.offsets.get(&last.key).is_none()
     }
 }
 
@@ -512,7 +521,7 @@ fn record_offset_resets(
             state.timeline.cluster_changes.withdraw(subject);
         } else {
             let change = subject.becomes(ChangeValue::Number(offset));
-            state.record_cluster_change(change, Some(Author::of(response)), response.pdu_ref());
+            state.record_requested_change(change, response);
         }
     }
 }

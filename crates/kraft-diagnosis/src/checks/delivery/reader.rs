@@ -41,6 +41,14 @@ rules! {
     cause READS_UNCOMMITTED = "reads_uncommitted", "Consumer reads transactions with read_uncommitted";
 }
 
+/// The remedy for a consumer that gets the same records again, although it does not ask for them.
+pub(super) const SESSION_REMEDY: &str = "Its Fetch requests do not name this partition, so the broker repeats the offset \
+    that the fetch session remembers. Unless the application seeks back on purpose, upgrade its Kafka library, or turn off \
+    incremental fetch sessions in it";
+
+/// The first version of Fetch in which a broker returns the first batch whatever its size (KIP-74).
+const RETURNS_LARGE_BATCHES: i16 = 3;
+
 /// Checks something that a response has changed in the account of a reader.
 pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: ReaderChange, out: &mut Recorder) {
     let component = Component::Reader(reader, target);
@@ -52,7 +60,7 @@ pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: 
             out.recovery(component, Detail::Whole, any_of(&[&FETCH_STALLED]));
         }
         ReaderChange::Stalled { offset, end } => {
-            let failure = stalled((reader, target), offset, end, at);
+            let failure = stalled((reader, target), offset, end, context);
             out.failure(component, failure.in_cluster(context.cluster()));
         }
         ReaderChange::Rewound(rewind) => {
@@ -77,7 +85,11 @@ pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: 
                 times = MANY_DELIVERIES,
                 place = offset_in(target, offset)
             );
-            let remedy = "Check the consumer log for whether these records were eventually processed";
+            let remedy = if context.state.is_only_in_session(context.facts.client, target) {
+                SESSION_REMEDY
+            } else {
+                "Check the consumer log for whether these records were eventually processed"
+            };
 
             let failure = match rewinds {
                 Some(rewinds) => damage(&REDELIVERED, rewinds.last).since(rewinds.first),
@@ -90,7 +102,8 @@ pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: 
 
 /// The failure of a reader that makes no progress. `offset` is `None` if the fetch offset was sent before the capture
 /// began.
-fn stalled((reader, target): ReaderKey, offset: Option<i64>, end: i64, response: PduRef) -> Failure {
+fn stalled((reader, target): ReaderKey, offset: Option<i64>, end: i64, context: &Context) -> Failure {
+    let response = context.facts.pdu_ref();
     let at = offset.map(|offset| say!(" at offset {offset}", offset = measured(offset)));
     let text = say!(
         "{who} made no progress in {target}{at} {long}, although the partition ends at {end}",
@@ -110,7 +123,12 @@ fn stalled((reader, target): ReaderKey, offset: Option<i64>, end: i64, response:
         let remedy = "Check its log for ReplicaFetcher messages, and the replication throttles (kafka-configs.sh)";
         return failure.saying(text, remedy).normal_for(STALE);
     }
-    let remedy = "See the consumer log";
+    let remedy = if context.facts.version < RETURNS_LARGE_BATCHES {
+        "Before Fetch v3, a batch that is larger than the fetch size never arrives. Raise `max.partition.fetch.bytes`, or \
+         let the client use a newer protocol version"
+    } else {
+        "See the consumer log"
+    };
     failure.saying(text, remedy).normal_for(MAX_NORMAL_WAIT)
 }
 

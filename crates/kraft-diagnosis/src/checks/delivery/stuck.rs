@@ -13,7 +13,7 @@ use kraft_state::{
 };
 
 use super::position::one_short;
-use super::reader::{REDELIVERED, offset_in};
+use super::reader::{REDELIVERED, SESSION_REMEDY, offset_in};
 use super::standstill::{MAX_SEARCHED, STUCK_REMEDY, StandstillFinder};
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
@@ -483,11 +483,16 @@ fn refetch_loop(
         place = offset_in(target, offset),
         often = Extent::HowOften
     );
+    let remedy = if state.is_only_in_session(client, target) {
+        SESSION_REMEDY
+    } else {
+        STUCK_REMEDY
+    };
     let reason = say!("The consumer fetches {place} again", place = offset_in(target, offset));
     let failure = Failure::repeated(&REFETCH_LOOP, occurrences)
         .shown_by(occurrences.first, reason.clone())
         .shown_by(occurrences.last, reason)
-        .saying(text, STUCK_REMEDY)
+        .saying(text, remedy)
         .looping(Repeat::at_same_offset())
         .lasting(Persistence::Final);
     Some((

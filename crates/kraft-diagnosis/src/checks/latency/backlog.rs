@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Name, OrderBy, PduRef};
 use kraft_state::facts::{ClientKey, TopicPartition};
-use kraft_state::thresholds::{EPISODE_GAP, MIN_SUSTAINED_TIME, REPEATED, WINDOW};
+use kraft_state::thresholds::{EPISODE_GAP, MIN_SUSTAINED_TIME, REPEATED, STALE, WINDOW};
 use kraft_state::{
     CommitTrend, ConnectionRole, ConsumedPartition, CurrentOffsets, GroupMember, GroupProgress, LagSample, LagTrend,
     Occurrences, Phase, ReaderId, State,
@@ -14,10 +14,12 @@ use kraft_state::{
 use super::breakdowns::{AssessedBreakdown, Measurements};
 use super::patterns::commits_each;
 use super::requests::where_time_goes;
+use crate::checks::delivery::reader::FETCH_STALLED;
+use crate::checks::delivery::stuck::REFETCH_LOOP;
 use crate::checks::words::{SEE_BREAKDOWN, SEE_BROKER, consumer};
 use crate::{
-    Argument, Citation, Component, Detail, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, Sentence,
-    measured, rules, say,
+    Argument, Citation, Component, Detail, Engine, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder,
+    Sentence, measured, rules, say,
 };
 
 rules! {
@@ -66,8 +68,13 @@ pub(super) fn at_end(totals: &Measurements, state: &State, out: &mut Finalizer) 
     } else {
         hot(state)
     };
+    // A consumer that gets no new records has none to process, so its pauses explain nothing.
+    let stalled = stalled_consumers(out.engine());
     let mut slow = HashMap::default();
     for it in self_made(totals, state) {
+        if stalled.contains(&it.key.client) {
+            continue;
+        }
         let has_records_waiting = match backlogs.get(&it.key.client) {
             Some(backlog) => !hot.contains_key(&backlog.target),
             None => it.account.fetches.with_backlog >= (it.account.load.requests / 2).max(1),
@@ -84,7 +91,7 @@ pub(super) fn at_end(totals: &Measurements, state: &State, out: &mut Finalizer) 
         .breakdowns
         .iter()
         .copied()
-        .filter(|it| it.key.role == ConnectionRole::Consumer)
+        .filter(|it| it.key.role == ConnectionRole::Consumer && !stalled.contains(&it.key.client))
         .collect();
     consumers.order_by(|it| it.account.fetches.with_backlog);
     let busiest: HashMap<_, _> = consumers.into_iter().map(|it| (it.key.client, it)).collect();
@@ -98,6 +105,17 @@ pub(super) fn at_end(totals: &Measurements, state: &State, out: &mut Finalizer) 
             episode.because(hot_partition(&backlog, share, partitions));
         }
     }
+}
+
+/// The consumers that keep fetching a partition without getting new records.
+fn stalled_consumers(engine: &Engine) -> HashSet<ClientKey> {
+    let stalls = engine.open.iter().filter(|episode| {
+        let attempts = episode.failure.seen();
+        [&FETCH_STALLED, &REFETCH_LOOP].contains(&episode.failure.symptom)
+            && attempts.count >= REPEATED
+            && attempts.duration() >= STALE
+    });
+    stalls.filter_map(|episode| episode.component.client()).collect()
 }
 
 /// The member of each client, for the groups that have been looked at.
