@@ -1,6 +1,6 @@
 //! Applies the protocol checks to a new PDU, and reports their violations.
 
-use kraft_diagnosis::checks::protocol::{self, encoding, metadata, order, partitions, values, versions};
+use kraft_diagnosis::checks::protocol::{self, encoding, metadata, order, partitions, subscription, values, versions};
 use kraft_diagnosis::checks::{BatchChecker, CheckedPdu};
 use kraft_diagnosis::{Engine, Finding, PeerReaction};
 use kraft_net::PduKind;
@@ -81,6 +81,7 @@ fn check_request(decoded: &DecodedPdu, request: &CheckedPdu, pending: &mut Pendi
             partitions::check_produce_request(request, view, decoded.partitions, &mut requested)
         }
         Body::FetchRequest(view) => partitions::check_fetch_request(request, view, decoded.partitions, &mut requested),
+        Body::JoinGroupRequest(_) => subscription::check(request, pending.info.group_request()?.group, decoded.tape),
         Body::SaslAuthenticateRequest(_) => return encoding::check_sasl_authenticate(request),
         _ => None,
     };
@@ -93,6 +94,9 @@ fn check_request(decoded: &DecodedPdu, request: &CheckedPdu, pending: &mut Pendi
 fn check_response(decoded: &DecodedPdu, response: &CheckedPdu) -> Option<Finding> {
     if decoded.dissection.is_malformed {
         return Some(encoding::malformed(response, first_fatal_fault(decoded.tape)?));
+    }
+    if decoded.dissection.kind == PduKind::SaslToken {
+        return encoding::check_server_token(response, decoded.pdu.length);
     }
     let exchange = decoded.new_pdu.exchange.as_ref();
     let request = exchange.map(|exchange| exchange.request);
@@ -111,6 +115,9 @@ fn check_response(decoded: &DecodedPdu, response: &CheckedPdu) -> Option<Finding
         Body::ProduceResponse(_) => partitions::check_same_partitions(response, view, decoded.partitions, requested),
         Body::FetchResponse(_) => partitions::check_same_partitions(response, view, decoded.partitions, requested)
             .or_else(|| partitions::check_fetched_records(response, decoded.partitions)),
+        Body::JoinGroupResponse(_) => {
+            subscription::check(response, exchange?.fact.info.group_request()?.group, decoded.tape)
+        }
         Body::MetadataResponse(view) => metadata::check(response, view),
         _ => None,
     }

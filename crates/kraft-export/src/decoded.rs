@@ -296,7 +296,7 @@ fn is_trailing(event: &TapeEvent) -> bool {
 /// The severity of a fault in bytes that no capture can have damaged.
 fn severity_of(fault: Fault) -> Severity {
     match fault {
-        Fault::UnknownVersion { version: ..0, .. } => Severity::Error,
+        Fault::UnknownVersion { version: ..0, .. } | Fault::ConsumerProtocol => Severity::Error,
         _ if fault.is_rejected() => Severity::Error,
         _ => fault.expert_info().severity.max(Severity::Note),
     }

@@ -182,7 +182,7 @@ fn check_end(state: &State, out: &mut Finalizer) {
     request::errors::drop_resolved_damage(out);
     out.retract_mixed();
     unknown_versions::at_end(state, out);
-    protocol::at_end(out);
+    protocol::at_end(&successes, out);
     victims::at_end(state, out);
     planned::at_end(state, out);
     afterwards::at_end(state, out);

@@ -153,6 +153,8 @@ pub enum Fault {
     NoMetadataRecord,
     /// A key or value in a coordinator's topic that is not decoded.
     CoordinatorRecord(RecordMismatch),
+    /// A field of a consumer's subscription or assignment cannot be decoded. The message around it is valid.
+    ConsumerProtocol,
     /// The server responds in a protocol other than Kafka's.
     OtherProtocol,
     /// A part of a record batch in a chunk of a snapshot.
@@ -316,7 +318,7 @@ use ExpertGroup::{Malformed, Protocol, Undecoded};
 use Severity::{Chat, Error, Note, Warn};
 
 /// The expert items of all faults. [`Fault::expert_info`] selects one.
-pub static FAULT_EXPERT_INFOS: [ExpertInfo; 31] = [
+pub static FAULT_EXPERT_INFOS: [ExpertInfo; 32] = [
     ExpertInfo::new("truncated", Error, Malformed, "Value runs past the end of the message"),
     ExpertInfo::new(
         "count_too_large",
@@ -423,6 +425,12 @@ pub static FAULT_EXPERT_INFOS: [ExpertInfo; 31] = [
         Undecoded,
         "Newer API version is decoded with an older layout",
     ),
+    ExpertInfo::new(
+        "consumer_protocol",
+        Warn,
+        Protocol,
+        "Subscription or assignment is malformed",
+    ),
 ];
 
 impl Fault {
@@ -460,6 +468,7 @@ impl Fault {
             Fault::UnusedBytes { .. } => 28,
             Fault::CoordinatorRecord(_) => 29,
             Fault::OlderLayout { .. } => 30,
+            Fault::ConsumerProtocol => 31,
         }
     }
 
@@ -550,6 +559,9 @@ impl fmt::Display for Fault {
                 f.write_str("does not begin with 1 like a metadata record: the record is not decoded")
             }
             Fault::CoordinatorRecord(mismatch) => mismatch.fmt(f),
+            Fault::ConsumerProtocol => {
+                f.write_str("is invalid or cut off, so the subscription or assignment cannot be decoded")
+            }
             Fault::OtherProtocol => f.write_str("is not Kafka's protocol"),
             Fault::PartOfBatch { part } => part.fmt(f),
             Fault::TooManyValues { limit } => write!(f, "has more than {limit} values; the rest is not shown"),

@@ -63,7 +63,7 @@ pub fn decode_with_context(
         tape,
         context,
         errors_and_throttles: 0,
-        may_be_consumer: true,
+        is_consumer: None,
         is_metadata_log: false,
         topic: CurrentTopic::Other,
     };
@@ -125,9 +125,9 @@ struct MessageDecoder<'w, 'a, 'n> {
     context: &'w mut DecodeContext<'n>,
     /// The number of nonzero error codes and throttle times so far.
     errors_and_throttles: u32,
-    /// False if the message has a protocol type other than `consumer`. SyncGroup has none before v5, and the JoinGroup
+    /// Whether the protocol type is `consumer`; `None` if the message has none. SyncGroup has none before v5, and the JoinGroup
     /// response none before v7. Most clients other than Java's use these versions.
-    may_be_consumer: bool,
+    is_consumer: Option<bool>,
     /// Whether the following batches belong to the metadata log.
     is_metadata_log: bool,
     topic: CurrentTopic,
@@ -303,12 +303,37 @@ impl MessageDecoder<'_, '_, '_> {
             }
         }
 
+        let content = self.reader;
         if self.reader.bytes(u64::from(len)).is_err() {
             return self.stop_at_truncated_value(step.id, at, prefix, len);
         }
         let value = FieldValue::raw(prefix, self.may_be_secret(step));
         self.tape.leaf(step.id, at, u32::from(prefix) + len, value);
+        if self.is_consumer == Some(true) && step.has_content && len > 0 {
+            self.add_consumer_protocol_fault(step, content.limited(len));
+        }
         Ok(())
+    }
+
+    /// Marks the field at which a subscription or an assignment fails, unless it is undecoded for a harmless reason.
+    #[cold]
+    fn add_consumer_protocol_fault(&mut self, step: &DecodeStep, mut content: ByteReader) {
+        let FieldContent::OfConsumer(message) = step.content() else {
+            return;
+        };
+        if let Some((field, range)) = self.nested(&mut content).find_consumer_protocol_fault(message) {
+            self.tape.add_fault(field, range.at, range.len, Fault::ConsumerProtocol);
+        }
+    }
+
+    fn nested<'d, 'r>(&'d mut self, reader: &'d mut ByteReader<'r>) -> NestedMessage<'d, 'r> {
+        NestedMessage {
+            reader,
+            tape: self.tape,
+            decode_message: decode_with_context,
+            may_contain_secrets: self.context.may_contain_secrets,
+            is_in_record: self.context.is_record,
+        }
     }
 
     /// Decodes the next `len` bytes as record batches. Returns false, and reads nothing, if the records are not needed.
@@ -404,27 +429,24 @@ impl MessageDecoder<'_, '_, '_> {
 
     /// Decodes the kind of nested message that the schema expects in a field. Returns whether that succeeded.
     fn decode_nested(&mut self, content: FieldContent, reader: &mut ByteReader) -> bool {
-        let nested = NestedMessage {
-            reader,
-            tape: self.tape,
-            decode_message: decode_with_context,
-            may_contain_secrets: self.context.may_contain_secrets,
-            is_in_record: self.context.is_record,
-        };
         match content {
             FieldContent::Request | FieldContent::Response if self.context.is_nested => false,
             FieldContent::Nothing | FieldContent::ProtocolType | FieldContent::TopicName | FieldContent::TopicId => {
                 false
             }
-            FieldContent::Versioned(message) => nested.decode_versioned(message),
-            FieldContent::OfConsumer(message) => self.may_be_consumer && nested.decode_consumer_protocol(message),
+            FieldContent::Versioned(message) => self.nested(reader).decode_versioned(message),
+            FieldContent::OfConsumer(message) => {
+                self.is_consumer != Some(false) && self.nested(reader).decode_consumer_protocol(message)
+            }
             FieldContent::Request => {
-                self.context.forwarded = nested.decode_request();
+                self.context.forwarded = self.nested(reader).decode_request();
                 self.context.forwarded.is_some()
             }
             FieldContent::Response => {
                 self.context.forwarded = match self.context.forwarded_api {
-                    Some((key, version)) => nested.decode_with_header(Direction::Response, key, version),
+                    Some((key, version)) => self
+                        .nested(reader)
+                        .decode_with_header(Direction::Response, key, version),
                     None => None,
                 };
                 self.context.forwarded.is_some()
@@ -482,7 +504,7 @@ impl MessageDecoder<'_, '_, '_> {
     #[inline(never)]
     fn record_context(&mut self, step: &DecodeStep, value: &[u8]) {
         match step.content() {
-            FieldContent::ProtocolType => self.may_be_consumer = value == CONSUMER_PROTOCOL_TYPE,
+            FieldContent::ProtocolType => self.is_consumer = Some(value == CONSUMER_PROTOCOL_TYPE),
             FieldContent::TopicName => {
                 self.is_metadata_log = value == METADATA_TOPIC;
                 self.topic = CoordinatorTopic::from_name(value).map_or(CurrentTopic::Other, CurrentTopic::Coordinator);

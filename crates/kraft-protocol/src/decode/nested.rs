@@ -4,7 +4,7 @@
 //! A nested message is only shown if it matches the bytes completely. Otherwise, the bytes stay undecoded.
 
 use super::context::{DecodeContext, DecodeMessageFn, ForwardedMessage};
-use crate::bytes::{ByteReader, Tape};
+use crate::bytes::{ByteRange, ByteReader, FieldId, Tape, TapeEvent};
 use crate::schema::messages::VERSIONED;
 use crate::schema::{self, MessageSpec, header};
 use crate::util::Direction;
@@ -45,6 +45,32 @@ impl NestedMessage<'_, '_> {
         *self.reader = start;
         self.tape.rewind(first_event);
         self.decode(message, message.versions.first).is_some()
+    }
+
+    /// Finds the field at which Kafka's `ConsumerProtocol` would fail, and leaves the tape as it is. Each version begins
+    /// with the fields of version 0, and Kafka ignores what follows those that it knows.
+    pub(super) fn find_consumer_protocol_fault(
+        mut self,
+        message: &'static MessageSpec,
+    ) -> Option<(FieldId, ByteRange)> {
+        let at = self.reader.pos();
+        let len = self.reader.remaining().min(2);
+        if !self
+            .reader
+            .array()
+            .is_ok_and(|version| i16::from_be_bytes(version) >= 0)
+        {
+            return Some((const { VERSIONED.id_of("Version") }, ByteRange { at, len }));
+        }
+
+        let first_event = self.tape.len();
+        self.decode(message, message.versions.first);
+        let found = self.tape.events()[first_event..].iter().find_map(|event| match *event {
+            TapeEvent::Fault { field, at, len, fault } if fault.is_rejected() => Some((field, ByteRange { at, len })),
+            _ => None,
+        });
+        self.tape.rewind(first_event);
+        found
     }
 
     /// Decodes the version before a structure. Returns `None` if it is missing or unknown.

@@ -26,6 +26,8 @@ pub struct Session {
     pub finalized_features: Option<(PduId, Vec<(Name, i16)>)>,
     /// Whether the client has sent an ApiVersions request. Old clients do not.
     pub has_sent_api_versions: bool,
+    /// The version in which the server has encoded UNSUPPORTED_VERSION for ApiVersions, until the client's next request.
+    pub api_versions_refusal: Option<i16>,
     /// The APIs that the server supports.
     pub api_versions: Option<ApiVersions>,
     /// The Kafka release of the client, if it is Apache Kafka's Java client.

@@ -1,5 +1,6 @@
 //! Updates the session of a connection from ApiVersions and SASL authentication.
 
+use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::views::{ApiVersionsRequest, View};
 
 use super::session::SaslTurn;
@@ -42,6 +43,10 @@ pub(crate) fn on_api_versions_response(facts: &Facts, api_versions: &ApiVersions
     let session = &mut state.connection_mut(facts.connection).session;
     if let Some(levels) = finalized_features {
         session.finalized_features = Some((facts.id, levels));
+    }
+
+    if facts.error_code() == Some(const { code("UNSUPPORTED_VERSION") }) {
+        session.api_versions_refusal = Some(facts.version);
     }
 
     // If the server does not support the version of the request, its error response lists only ApiVersions itself. The

@@ -73,13 +73,20 @@ pub fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Dissection, Option
 
 /// Records a PDU in the first pass.
 fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
+    const TOKEN_AT: usize = kraft_net::SIZE_PREFIX_LENGTH as usize;
+
     let id = state.capture.pdus.next_id();
     state.now = pdu.frame.time;
     let session = &mut state.connection_mut(pdu.connection).session;
     if header.kind == PduKind::SaslToken && session.sasl_tokens {
-        // A raw token of the server does not say whether it is the last one.
+        // A raw token of the server does not say whether it is the last one, but SCRAM's first one begins with the nonce.
+        let is_challenge = pdu
+            .captured
+            .get(TOKEN_AT..)
+            .is_some_and(|token| token.starts_with(b"r="));
         session.sasl_turn = match header.direction {
             Direction::Request => Some(SaslTurn::Server),
+            Direction::Response if is_challenge => Some(SaslTurn::Client),
             Direction::Response => None,
         };
     }
@@ -142,6 +149,7 @@ fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) 
 fn on_request_header(pdu: &Pdu, api: (i16, i16), connection: &mut Connection) {
     let (key, _) = api;
     connection.session.sasl_tokens = false;
+    connection.session.api_versions_refusal = None;
     connection.usage.count_request(api, pdu.frame.time);
     // A client that sends a regular request has authenticated, even if the last SASL response was not captured.
     if is_regular_api(key) {

@@ -161,7 +161,7 @@ impl<'a> DecodedPdu<'a> {
         Some(content)
     }
 
-    /// Reads the partitions of a Fetch response whose fetch offset is known. Returns `None` if a replica gets them.
+    /// Reads the partitions of a Fetch response whose position is known. Returns `None` if a replica gets them.
     fn read_fetched_partitions(&self, state: &State) -> Option<Vec<FetchedPartition<'a>>> {
         let connection = state.connection(self.pdu.connection);
         let config = connection.fetch.config;
@@ -169,14 +169,10 @@ impl<'a> DecodedPdu<'a> {
             return None;
         }
 
-        let partitions = self.partitions.iter().filter_map(|partition| {
-            // `record_offsets` has already stored the lag of the partition.
-            let fetch_offset =
-                state
-                    .partitions
-                    .lags
-                    .fetch_offset(self.new_pdu.id, partition.range.at, partition.offset)?;
-            partition.to_fetched(fetch_offset, config.is_read_committed, &state.names)
+        let with_high_watermark = self.partitions.iter().filter(|partition| partition.offset >= 0);
+        let partitions = with_high_watermark.filter_map(|partition| {
+            let position = connection.fetch.position(partition)?;
+            partition.to_fetched(position, config.is_read_committed, &state.names)
         });
         Some(partitions.collect())
     }

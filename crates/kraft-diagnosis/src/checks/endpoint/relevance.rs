@@ -10,8 +10,8 @@ use kraft_state::{Occurrences, State};
 
 use super::path::{DATA_UNACKNOWLEDGED, IDLE_CONNECTION_LOST, REQUEST_LOST, TRANSFER_INCOMPLETE};
 use super::step::{
-    CANNOT_CONNECT, CLOSED_EARLY, Ending, FOREIGN_RESPONSE, FailedStep, HANDSHAKE_FAILED, HANDSHAKE_INCOMPLETE,
-    NO_FIRST_RESPONSE, REFUSED_OUTCOME, SASL_ABANDONED, Step, UNKNOWN_HOST, is_at_client_hello,
+    API_VERSIONS_ABANDONED, CANNOT_CONNECT, CLOSED_EARLY, Ending, FOREIGN_RESPONSE, FailedStep, HANDSHAKE_FAILED,
+    HANDSHAKE_INCOMPLETE, NO_FIRST_RESPONSE, REFUSED_OUTCOME, SASL_ABANDONED, Step, UNKNOWN_HOST, is_at_client_hello,
 };
 use super::unanswered::{BROKER_HANGS, ENCRYPTED_UNANSWERED};
 use super::unidentified::is_assumed;
@@ -21,7 +21,8 @@ use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::{Circumstance, Component, Episode, Failure, FailureSink, Finalizer, Persistence, Rule};
 
 /// The symptoms that are recorded for any server that may be Kafka's.
-static OF_ANY_SERVER: [&Rule; 10] = [
+static OF_ANY_SERVER: [&Rule; 11] = [
+    &API_VERSIONS_ABANDONED,
     &SASL_ABANDONED,
     &CANNOT_CONNECT,
     &HANDSHAKE_INCOMPLETE,
@@ -63,6 +64,8 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Final
         episode.failure.attempts < REPEATED || episode.failure.seen().duration() < SAME_EVENT
     });
 
+    judge_abandoned_handshakes(state, out);
+
     let of_setup = [
         &SASL_ABANDONED,
         &CANNOT_CONNECT,
@@ -72,6 +75,30 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Final
     ];
     out.qualify(&of_setup, Circumstance::GaveUp, |episode, _| {
         episode.is_open() && is_conclusive(episode, state) && successes.has_given_up(episode)
+    });
+}
+
+/// Judges the clients that disconnect at ApiVersions or SASL by whether they have ever got further. Other clients on their
+/// host say nothing about that.
+fn judge_abandoned_handshakes(state: &State, out: &mut Finalizer) {
+    let is_served = |episode: &Episode| {
+        let client = episode.client().and_then(|client| state.clients.get(client));
+        client.is_some_and(|client| client.is_served)
+    };
+    // Some clients take a new connection for the retry, and others exit at just that moment.
+    out.revise(&[&API_VERSIONS_ABANDONED], |episode, _| {
+        (episode.is_open() && !is_served(episode)) || episode.longest_span() >= MIN_SUSTAINED_TIME
+    });
+    out.revise(&[&API_VERSIONS_ABANDONED, &SASL_ABANDONED], |episode, _| {
+        // Java authenticates without its client id, and is then served under another key.
+        let has_id = episode.client().is_some_and(|client| client.id.is_some());
+        if episode.is_open() && has_id && !is_served(episode) && episode.failure.attempts > 1 {
+            episode.add_circumstance(Circumstance::NeverWorked);
+            if episode.failure.attempts < REPEATED {
+                episode.add_circumstance(Circumstance::FewAttempts);
+            }
+        }
+        true
     });
 }
 

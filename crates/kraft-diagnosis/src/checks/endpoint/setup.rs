@@ -13,6 +13,7 @@ use super::step::{
 };
 use super::{addresses, closed, connect, encrypted, foreign, step, tls, unanswered};
 use crate::checks::context::{EventContext, NetworkEvent};
+use crate::checks::request::versions;
 use crate::episode::REJECTED_OUTCOME;
 use crate::{
     Component, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, any_of,
@@ -53,6 +54,12 @@ fn pending_step(context: &EventContext, engine: &Engine) -> Option<Step> {
     let is_served = usage.is_some_and(|usage| usage.first_regular_response.is_some() || usage.is_one_way);
     if !tcp.has(seen::SYN) || is_served || context.may_lack_answer() {
         return None;
+    }
+    if context
+        .connection
+        .is_some_and(|it| it.session.api_versions_refusal.is_some())
+    {
+        return Some(Step::ApiVersionsRetry);
     }
     match context.pending_sasl_step() {
         // The client did send something, but it was not a valid request.
@@ -154,6 +161,8 @@ fn weigh(failure: Failure, failed: FailedStep, context: &EventContext, out: &mut
         (Step::Connect, Ending::ByClient) | (Step::TlsHandshake | Step::LateHandshake | Step::SaslToken, _) => {
             Some(failure)
         }
+        // The clients on a host may differ in the versions that they ask for.
+        (Step::ApiVersionsRetry, Ending::ByClient) => Some(failure.separate_for((failed, context.client))),
         (Step::Connect, _) | (_, Ending::Unreachable(_)) => connect::weigh(failure, context, out),
         (_, Ending::ByServer) => Some(closed::weigh(failure, failed, context, out.engine())),
         (_, Ending::ByClient | Ending::Unanswered) => unanswered::weigh(failure, failed.step, context),
@@ -168,6 +177,9 @@ fn cause(context: &EventContext, failed: FailedStep, episode: &Episode) -> Optio
         NetworkEvent::Tls(_) if failed.step == Step::LateHandshake => None,
         NetworkEvent::Tls(TlsEvent::Failed(handshake)) => tls::cause_of(handshake, context),
         NetworkEvent::ForeignResponse(protocol) => Some(foreign::cause(*protocol, context.server)),
+        _ if failed == FailedStep::new(Step::ApiVersionsRetry, Ending::ByClient) => {
+            versions::unreadable_refusal(context)
+        }
         _ if failed.step == Step::SaslToken => closed::incomplete_login(context, episode.streak),
         _ if failed.ending == Ending::ByServer => closed::cause(context, failed.step, episode.streak),
         _ => unanswered::cause(context, episode.streak),

@@ -23,6 +23,9 @@ rules! {
     /// Fires when either side ends a TLS handshake with an alert, or closes the connection partway through it, at a
     /// server that is or may be Kafka. A client that exits during the handshake, or a TLS scanner, can look the same.
     problem HANDSHAKE_FAILED = "handshake_failed", "TLS handshake fails";
+    /// Fires when a client closes a new connection after its ApiVersions request has got UNSUPPORTED_VERSION, and is not
+    /// served by that server afterwards. Some clients reconnect in order to retry with an older version, which is normal.
+    problem API_VERSIONS_ABANDONED = "api_versions_abandoned", "Client does not get past a rejected ApiVersions request";
     /// Fires when clients on one host repeatedly close new connections to a server during SASL authentication, at a
     /// point where it is their turn to send the next token.
     problem SASL_ABANDONED = "sasl_abandoned", "Client keeps abandoning SASL authentication";
@@ -59,6 +62,8 @@ pub(super) enum Step {
     /// A part of the TLS handshake for which the server has kept the client waiting.
     LateHandshake,
     ApiVersions,
+    /// The ApiVersions request in an older version, which is due after UNSUPPORTED_VERSION (KIP-511).
+    ApiVersionsRetry,
     /// SASL authentication, as far as it is up to the server.
     Sasl,
     /// A SASL token that the client has to send.
@@ -78,7 +83,7 @@ impl Step {
     const fn of_node(self) -> Option<JoinStep> {
         match self {
             Step::Resolve { .. } => Some(JoinStep::Resolving),
-            Step::Connect | Step::ApiVersions => Some(JoinStep::Connecting),
+            Step::Connect | Step::ApiVersions | Step::ApiVersionsRetry => Some(JoinStep::Connecting),
             Step::ClientHello | Step::TlsHandshake | Step::LateHandshake => Some(JoinStep::Tls),
             Step::Sasl | Step::SaslToken => Some(JoinStep::Sasl),
             Step::Request(key) => JoinStep::of_api(key),
@@ -94,6 +99,7 @@ impl Step {
             Step::TlsHandshake => say!("during the TLS handshake"),
             Step::LateHandshake => say!("after waiting for the server in the TLS handshake"),
             Step::ApiVersions => say!("before any response to ApiVersions"),
+            Step::ApiVersionsRetry => say!("after UNSUPPORTED_VERSION in the ApiVersions response"),
             Step::Sasl => say!("during SASL authentication"),
             Step::SaslToken => say!("instead of sending its next SASL token"),
             Step::Request(key) => say!("before any response to {api}", api = api_name(key)),
@@ -198,6 +204,7 @@ impl FailedStep {
             (Step::Connect, Ending::Unanswered) => (&CANNOT_CONNECT, NO_RESPONSE_OUTCOME),
             (Step::Connect, Ending::ByClient) => (&HANDSHAKE_INCOMPLETE, "incomplete"),
             (Step::TlsHandshake, _) => (&HANDSHAKE_FAILED, "TLS failed"),
+            (Step::ApiVersionsRetry, Ending::ByClient) => (&API_VERSIONS_ABANDONED, REJECTED_OUTCOME),
             (Step::SaslToken, _) => (&SASL_ABANDONED, "closed"),
             (_, Ending::ByServer) => (&CLOSED_EARLY, "closed"),
             (_, Ending::ByClient | Ending::Unanswered) => (&NO_FIRST_RESPONSE, NO_RESPONSE_OUTCOME),
@@ -298,6 +305,9 @@ impl FailedStep {
             (Step::ClientHello, _) => "Check that this listener uses TLS, and see the server log",
             (Step::ApiVersions, Ending::ByServer) => "Find out which program listens there, and see its log",
             (Step::Sasl, Ending::ByServer) => "See the server log",
+            (Step::ApiVersionsRetry, Ending::ByClient) => {
+                "The client has to retry with an older version of ApiVersions. See its log, and its Kafka version setting"
+            }
             (Step::SaslToken, _) => "See the client log",
             (Step::Sasl, _) => {
                 "Check the server's load, and the service that verifies credentials (LDAP, OAuth, Kerberos)"

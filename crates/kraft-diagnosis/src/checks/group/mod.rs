@@ -2,7 +2,7 @@
 
 pub(super) mod idle;
 mod leaving;
-mod rebalances;
+pub(super) mod rebalances;
 mod silent;
 mod unassigned;
 

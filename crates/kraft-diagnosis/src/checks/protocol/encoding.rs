@@ -1,15 +1,17 @@
 //! Checks that a message can be parsed: Kafka's `RequestHeader`, `RequestContext`, `SaslServerAuthenticator` and the
 //! generated `read` of each message.
 
-use kraft_net::{RequestLikelihood, request_likelihood};
+use kraft_net::{RequestLikelihood, SIZE_PREFIX_LENGTH, request_likelihood};
 use kraft_protocol::bytes::LocatedFault;
 use kraft_protocol::schema::{self, header};
 use kraft_protocol::util::Direction;
+use kraft_state::thresholds::REPEATED;
 
 use super::context::CheckedPdu;
 use crate::PeerReaction::Disconnects;
-use crate::checks::words::{a_client, the_client};
-use crate::{Finding, measured, rules, say};
+use crate::checks::giving_up::ClientSuccesses;
+use crate::checks::words::{a_client, counted, the_client};
+use crate::{Circumstance, Finalizer, Finding, measured, rules, say};
 
 rules! {
     /// Fires when a request's header or body cannot be decoded for its API and version, on a connection that is
@@ -23,6 +25,10 @@ rules! {
     /// captured.
     problem SASL_FRAMING = "wrong_sasl_framing", Error, Protocol,
         "SASL token is not framed as its handshake requires", violation(Disconnects);
+    /// Fires when a server responds to a PLAIN login after SaslHandshake v0 with a token that is not empty. The Java
+    /// client tolerates that, so it is only a note if the client goes on to work.
+    problem TOKEN_NOT_EMPTY = "sasl_token_not_empty", Warn, Protocol,
+        "Server responds to a PLAIN login with a token that is not empty";
     /// Fires when the bytes that a client sends do not begin a Kafka message, but clearly match a request header once a
     /// size prefix is put in front of them.
     problem UNSIZED_REQUEST = "request_without_size", Error, Protocol,
@@ -141,4 +147,34 @@ pub fn check_sasl_authenticate(request: &CheckedPdu) -> Option<Finding> {
     let cause = say!("{sent} {mistake}", sent = request.sent(), mistake);
     let remedy = "Kafka's SASL listener closes the connection. Send SaslHandshake v1 first";
     Some(SASL_FRAMING.says(cause, remedy))
+}
+
+/// Checks a raw token of a server, which has `length` bytes with its size prefix (Kafka's `PlainSaslServer`).
+pub fn check_server_token(response: &CheckedPdu, length: u32) -> Option<Finding> {
+    let mechanism = response.connection.session.mechanism?;
+    let bytes = length.saturating_sub(SIZE_PREFIX_LENGTH);
+    if bytes == 0 || !response.state.names.equals(mechanism, b"PLAIN") {
+        return None;
+    }
+    let cause = say!(
+        "{server} responded to the PLAIN login of {client} with a token of {bytes}, but it must be empty",
+        server = response.server,
+        client = a_client(response.client),
+        bytes = counted(bytes.into(), "byte")
+    );
+    let remedy = "Some clients, such as Sarama, take those bytes for the start of the next response. Fix the server or \
+        proxy, or let the client use SaslHandshake v1";
+    Some(TOKEN_NOT_EMPTY.says(cause, remedy).once_per(response.client))
+}
+
+/// Judges a token that is not empty by what its client has done afterwards.
+pub(super) fn at_end(successes: &ClientSuccesses, out: &mut Finalizer) {
+    out.revise(&[&TOKEN_NOT_EMPTY], |episode, _| {
+        if episode.client().is_some_and(|client| successes.has_begun_work(client)) {
+            episode.add_circumstance(Circumstance::MakesProgress);
+        } else if episode.failure.attempts < REPEATED {
+            episode.add_circumstance(Circumstance::FewAttempts);
+        }
+        true
+    });
 }

@@ -10,6 +10,7 @@ pub mod encoding;
 pub mod metadata;
 pub mod order;
 pub mod partitions;
+pub mod subscription;
 pub mod values;
 pub mod versions;
 
@@ -23,6 +24,7 @@ use kraft_state::thresholds::RESPONSE_TIMEOUT;
 use crate::checks::context::Context;
 use crate::checks::delivery::reader::{FETCH_STALLED, REDELIVERED};
 use crate::checks::delivery::stuck::{COMMITS_STOPPED, CONSUMER_RESTART_LOOP, GROUP_STUCK, REFETCH_LOOP};
+use crate::checks::giving_up::ClientSuccesses;
 use crate::checks::protocol::context::CheckedPdu;
 use crate::{
     Attributes, Component, Detail, Engine, Episode, FailureSink, Finalizer, Finding, FindingOrigin, PeerReaction,
@@ -37,6 +39,7 @@ pub(super) static RULES: &[&[&Rule]] = &[
     metadata::RULES,
     order::RULES,
     partitions::RULES,
+    subscription::RULES,
     values::RULES,
     versions::RULES,
 ];
@@ -79,8 +82,10 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 }
 
 /// Ends the violations that have passed, and lets invalid responses explain the readers that make no progress.
-pub(super) fn at_end(out: &mut Finalizer) {
+pub(super) fn at_end(successes: &ClientSuccesses, out: &mut Finalizer) {
+    encoding::at_end(successes, out);
     metadata::at_end(out);
+    subscription::at_end(out);
     let mut invalid: HashMap<TopicPartition, Arc<Episode>> = HashMap::default();
     for episode in out.engine().episodes().filter(|episode| episode.is_open()) {
         let reaction = episode.failure.symptom.violation;

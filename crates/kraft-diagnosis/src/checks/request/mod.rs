@@ -12,7 +12,7 @@ pub(crate) mod records;
 pub(crate) mod sasl;
 mod topics;
 pub(super) mod unexplained;
-mod versions;
+pub(super) mod versions;
 
 use kraft_protocol::util::{Direction, FindingId};
 use kraft_state::State;

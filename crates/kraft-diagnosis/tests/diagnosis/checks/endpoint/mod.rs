@@ -6,6 +6,7 @@ mod closed;
 mod connect;
 mod encrypted;
 mod foreign;
+mod handshake;
 mod outages;
 mod path;
 mod setup;
@@ -24,6 +25,7 @@ pub(super) const PAIRS: &[&[Pair]] = &[addresses::PAIRS, foreign::PAIRS];
 pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("advertised_address", "captures/faults/clients-wrong-address.pcap"),
     Example::capture("advertised_name", "captures/faults/clients-unknown-name.pcap"),
+    Example::capture("api_versions_abandoned", "captures/faults/api-versions-refused.pcap.zst"),
     Example::capture("broker_hangs", "captures/faults/clients-broker-hangs.pcap"),
     Example::capture("broker_unreachable", "captures/faults/clients-broker-cut-off.pcap"),
     Example::capture("brokers_share_address", "captures/faults/report-one-address.pcap"),
