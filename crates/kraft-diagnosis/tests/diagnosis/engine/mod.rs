@@ -1,5 +1,6 @@
 //! Tests of the engine: the expert log, status and folding.
 
+mod earned;
 mod eviction;
 mod hiding;
 mod incidents;
