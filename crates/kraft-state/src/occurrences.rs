@@ -118,10 +118,8 @@ impl RepeatedOffset {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct UsualDelay {
     pub longest: TimeDelta,
-    /// The time at which earlier delays were last forgotten.
-    pub since: Timestamp,
     /// The time at which the last delay of more than half of `longest` ended.
-    pub confirmed_at: Timestamp,
+    confirmed_at: Timestamp,
     /// The number of delays since then.
     shorter_count: u32,
 }
@@ -132,7 +130,6 @@ impl UsualDelay {
         self.shorter_count = self.shorter_count.saturating_add(1);
         if self.shorter_count > OFTEN && now - self.confirmed_at > WINDOW {
             self.longest = TimeDelta::ZERO;
-            self.since = now;
         }
         if delay * 2 > self.longest {
             self.longest = self.longest.max(delay);

@@ -10,6 +10,7 @@ pub(crate) mod reader_account;
 pub(crate) mod rejections;
 pub(crate) mod replicas;
 pub(crate) mod topic;
+mod transactions;
 pub mod update_accounts;
 pub(crate) mod update_progress;
 
@@ -18,7 +19,7 @@ use kraft_protocol::util::{BoundedMap, Cache, ConnectionId, Endpoint, Name, PduI
 
 use crate::facts::{ClientKey, FetchedPartition, PartitionKey, TopicPartition};
 use crate::group::{LagSample, LagTrend};
-use crate::occurrences::{RepeatedOffset, UsualDelay};
+use crate::occurrences::RepeatedOffset;
 use crate::partition::acknowledged::AcknowledgedOffsets;
 use crate::partition::appends::Appends;
 use crate::partition::lags::FetchLags;
@@ -29,6 +30,7 @@ use crate::partition::reader_account::ReaderAccounts;
 use crate::partition::rejections::RejectionsByProducer;
 use crate::partition::replicas::ReplicaSets;
 use crate::partition::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
+use crate::partition::transactions::TransactionLengths;
 use crate::thresholds::{MIN_OUTAGE_TIME, NOTICEABLE_DELAY, REPEATED};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
@@ -362,8 +364,8 @@ pub struct ConsumedPartition {
     pub rewinds: Option<Box<RepeatedOffset>>,
     /// The first offset of an open transaction (the last stable offset), and the responses that report it.
     pub open_transaction: Option<Box<RepeatedOffset>>,
-    /// The time for which earlier transactions were open.
-    pub usual_transaction: UsualDelay,
+    /// The times for which earlier transactions were open.
+    pub transaction_lengths: TransactionLengths,
     /// The offset and defect of a batch that was delivered when the consumer last started or moved back.
     defective_batch: Option<(i64, RecordDefect)>,
     /// Whether any value has had the Schema Registry prefix.
@@ -454,7 +456,7 @@ impl ConsumedPartition {
                 return;
             }
             let was_open_for = response.time - open.occurrences.first.time;
-            self.usual_transaction.record(was_open_for, response.time);
+            self.transaction_lengths.record(was_open_for, response.time);
         }
         self.open_transaction = first_offset.map(|offset| Box::new(RepeatedOffset::after(None, offset, response)));
     }

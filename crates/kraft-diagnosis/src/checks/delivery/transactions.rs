@@ -16,8 +16,8 @@ use crate::{
 
 rules! {
     /// Fires when Fetch responses to a consumer show the same last stable offset, below the high watermark, for a
-    /// sustained period and much longer than is usual for the partition. A producer that commits rarely by design, such
-    /// as at checkpoints, can look the same.
+    /// sustained period and much longer than most transactions in the partition. A producer that commits rarely by design,
+    /// such as at checkpoints, can look the same.
     problem TRANSACTION_OPEN = "transaction_open", "Open transaction blocks read_committed consumers", state;
 }
 
@@ -72,9 +72,9 @@ pub(super) fn on_fetch_response(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Compares a long transaction that has ended with the later ones. Returns false if they show that its length is normal
-/// for this partition.
-fn compare_with_later(ended: &mut Episode, state: &State) -> bool {
+/// Compares a long transaction that has ended with all others. Returns false if they show that its length is usual for
+/// this partition.
+fn compare_with_others(ended: &mut Episode, state: &State) -> bool {
     let Component::Reader(ReaderId::Consumer(client), target) = ended.component else {
         return true;
     };
@@ -82,19 +82,19 @@ fn compare_with_later(ended: &mut Episode, state: &State) -> bool {
         return true;
     };
     let seen = ended.failure.seen();
+    let lengths = &consumed.transaction_lengths;
     // The next one is still open, and may take as long.
     let open = consumed.open_transaction.as_ref();
-    if open.is_some_and(|open| open.occurrences.first.time - seen.last.time < STALE) {
+    let is_next_open = open.is_some_and(|open| open.occurrences.first.time - seen.last.time < STALE);
+    if is_next_open && lengths.would_be_usual(seen.duration()) {
         ended.add_circumstance(Circumstance::MayBeIntended);
     }
-
-    let usual = consumed.usual_transaction;
-    !(usual.since <= seen.last.time && seen.last.time < usual.confirmed_at)
+    !lengths.is_usual(seen.duration())
 }
 
 /// Adds the consumers that have seen a transaction open for unusually long.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
-    out.revise(&[&TRANSACTION_OPEN], |ended, _| compare_with_later(ended, state));
+    out.revise(&[&TRANSACTION_OPEN], |ended, _| compare_with_others(ended, state));
 
     let owners = LazyCell::new(|| transaction_owners(state));
     for ((client, target), consumed) in state.partitions.consumed.iter() {
@@ -176,7 +176,7 @@ fn long_transaction(consumed: &ConsumedPartition, state: &State) -> Option<(Repe
         .min(answered_at)
         .max(reported_at);
     let length = confirmed_at - open.occurrences.first.time;
-    if length >= STALE && length >= consumed.usual_transaction.longest * 2 {
+    if length >= STALE && !consumed.transaction_lengths.would_be_usual(length) {
         Some((open, length))
     } else {
         None
