@@ -9,7 +9,7 @@ use kraft_protocol::bytes::{ByteRange, FoundValue, StructView};
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::schema::values::streams_status;
 use kraft_protocol::schema::{self, MessageSpec, error_codes};
-use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, Timestamp};
+use kraft_protocol::util::{Name, NameKind, NameTable, PduRef, TimeDelta, Timestamp};
 use kraft_protocol::views::{
     AnyMessage, Body, ConsumerGroupHeartbeatRequest, ConsumerProtocolAssignment, ConsumerProtocolSubscription,
     GroupDescriptions, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, OffsetCommitRequest,
@@ -375,8 +375,8 @@ pub struct PendingGroupRequest {
     pub(crate) generation: Option<i32>,
     /// Whether the request joins the group.
     pub(crate) is_join: bool,
-    /// Whether the member had been silent for its session timeout before this request.
-    pub had_session_expired: bool,
+    /// The member's previous request, if it had been silent for its session timeout since.
+    pub expired_after: Option<PduRef>,
     pub(crate) time: Timestamp,
 }
 

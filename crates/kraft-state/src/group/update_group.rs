@@ -95,7 +95,9 @@ fn to_pending(facts: &Facts, request: &GroupRequest, state: &State) -> PendingGr
         assignors,
         timeouts: request.timeouts,
         is_join: request.action == MemberAction::Join,
-        had_session_expired: member.is_some_and(|member| state.has_timed_out(member)),
+        expired_after: member
+            .filter(|member| state.has_timed_out(member))
+            .map(|member| member.last_request),
         time: facts.now,
     }
 }

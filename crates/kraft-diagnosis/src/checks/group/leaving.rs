@@ -2,8 +2,8 @@
 
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::messages::JOIN_GROUP_REQUEST;
-use kraft_protocol::util::{FindingId, Name, NameKind, TimeDelta};
-use kraft_state::facts::group::UNKNOWN_MEMBER_ERRORS;
+use kraft_protocol::util::{FindingId, Name, NameKind, PduRef, TimeDelta};
+use kraft_state::facts::group::{UNKNOWN_MEMBER_ERRORS, protocol_of};
 use kraft_state::facts::{
     ClientKey, GroupRequest, GroupResponse, MemberAction, MemberId, MemberTimeouts, PendingGroupRequest, RequestInfo,
 };
@@ -89,7 +89,7 @@ pub(super) fn on_request(context: &Context, request: &GroupRequest, out: &mut Re
         let cause = MAX_POLL_INTERVAL_EXCEEDED
             .at(range, text, FEWER)
             .citing(member.map(|member| member.first_request));
-        timed_out(context, group, client, cause, out);
+        timed_out(context, group, client, None, cause, out);
     }
     if request.action == MemberAction::Join {
         on_join(context, group, request, out);
@@ -193,17 +193,12 @@ pub(super) fn on_response(
         return None;
     }
 
-    if request.had_session_expired {
+    if let Some(last_request) = request.expired_after {
         let timeouts = state
             .member(group, request.member)
             .map_or(request.timeouts, |member| member.timeouts);
-        return timed_out(
-            context,
-            group,
-            client,
-            session_expired(context, group, client, timeouts, range),
-            out,
-        );
+        let cause = session_expired(context, group, client, timeouts, range);
+        return timed_out(context, group, client, Some(last_request), cause, out);
     }
     // The library has left the group while the application was still busy with its records. An application that leaves
     // on purpose commits first.
@@ -281,7 +276,7 @@ fn why_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut R
     // A member that hangs does not close its connection.
     if !connection.is_closed_by_client() {
         let cause = session_expired(context, group, client, member.timeouts, ByteRange::WHOLE_PDU);
-        return timed_out(context, group, client, cause, out);
+        return timed_out(context, group, client, Some(member.last_request), cause, out);
     }
 
     // Kafka Streams and static members end like this on purpose, and so does each program that is killed.
@@ -297,15 +292,21 @@ fn why_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut R
     Some(out.report(cause.of(Component::Client(client, None)).once_per(group)))
 }
 
-/// Records a timeout that the current message shows.
+/// Records a timeout that the current message shows. A member may only learn of it much later, so an expired session
+/// counts from the request after which the member fell silent.
 fn timed_out(
     context: &Context,
     group: Name,
     client: ClientKey,
+    silent_after: Option<PduRef>,
     cause: Finding,
     out: &mut Recorder,
 ) -> Option<FindingId> {
-    let failure = timeout(client, out.origin.location, lost_membership(context, group, client));
+    let text = lost_membership(context, group, client);
+    let mut failure = timeout(context, group, client, out.origin.location, text);
+    if let Some(request) = silent_after {
+        failure = failure.since(request);
+    }
     out.past_failure(Component::Group(group), failure)
         .because(cause.of(Component::Client(client, None)).once_per(group))
 }
@@ -325,8 +326,11 @@ fn count_leaves(context: &Context, group: Name, observed: &Sentence, cause: Find
         .usage
         .unexplained_leaves;
     for &leave in leaves.iter().filter(|leave| Some(leave.pdu) > counted) {
-        out.past_failure(component, timeout(client, leave.into(), observed.clone()))
-            .explained_by(Some(cause));
+        out.past_failure(
+            component,
+            timeout(context, group, client, leave.into(), observed.clone()),
+        )
+        .explained_by(Some(cause));
     }
     cause
 }
@@ -340,10 +344,9 @@ fn lost_membership(context: &Context, group: Name, client: ClientKey) -> Sentenc
     )
 }
 
-fn timeout(client: ClientKey, at: Location, text: Sentence) -> Failure {
-    let remedy = "Check in its log whether it exceeded `max.poll.interval.ms` or `session.timeout.ms`";
+fn timeout(context: &Context, group: Name, client: ClientKey, at: Location, text: Sentence) -> Failure {
     Failure::new(&MEMBER_TIMED_OUT, at)
-        .saying(text, remedy)
+        .saying(text, session_remedies(context, group).of_timeout)
         .of(Detail::Client(client))
         .lasting(Persistence::Final)
         .setback()
@@ -362,9 +365,42 @@ fn session_expired(
         group,
         limit = shown(timeouts.session)
     );
-    let remedy = "Check its log and its host for a pause (GC, CPU throttling) longer than `session.timeout.ms`, and \
-        the network between it and its coordinator";
-    MEMBER_SESSION_EXPIRED.at(range, text, remedy)
+    MEMBER_SESSION_EXPIRED.at(range, text, session_remedies(context, group).of_expiry)
+}
+
+/// The remedies that name the session timeout of a member.
+struct SessionRemedies {
+    /// For a timeout of either kind.
+    of_timeout: &'static str,
+    /// For an expired session.
+    of_expiry: &'static str,
+}
+
+/// The remedies for the protocol of the current message. Only a classic member chooses its session timeout. In the other
+/// protocols, the brokers do (KIP-848, KIP-932, KIP-1071), and a consumer with `session.timeout.ms` does not start.
+fn session_remedies(context: &Context, group: Name) -> SessionRemedies {
+    macro_rules! naming {
+        ($setting:literal) => {
+            SessionRemedies {
+                of_timeout: concat!(
+                    "Check in its log whether it exceeded `max.poll.interval.ms` or ",
+                    $setting
+                ),
+                of_expiry: concat!(
+                    "Check its log and its host for a pause (GC, CPU throttling) longer than ",
+                    $setting,
+                    ", and the network between it and its coordinator"
+                ),
+            }
+        };
+    }
+    let of_group = || context.state.groups.all.get(&group)?.protocol;
+    match protocol_of(context.facts.kind).or_else(of_group) {
+        Some("consumer") => naming!("the brokers' group.consumer.session.timeout.ms"),
+        Some("share") => naming!("the brokers' group.share.session.timeout.ms"),
+        Some("streams") => naming!("the brokers' group.streams.session.timeout.ms"),
+        _ => naming!("`session.timeout.ms`"),
+    }
 }
 
 fn membership(client: ClientKey, state: &State) -> Option<Membership> {

@@ -4,10 +4,12 @@ use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, HeartbeatResponse, JoinGroupRequest,
-    LeaveGroupRequest, MetadataRequest,
+    LeaveGroupRequest, MetadataRequest, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
+use kafka_protocol::protocol::Request;
 use kraft_net::Side;
 use kraft_testing::findings::finding_texts;
+use kraft_testing::recordings::only_alarm;
 use kraft_testing::reports::{first_cell, report, timeline};
 use kraft_testing::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 use kraft_testing::scenes::group::{
@@ -99,6 +101,53 @@ pub(super) const PAIRS: &[Pair] = &[
         text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms, and the network between it and its coordinator",
     },
 ];
+
+#[test]
+fn an_expired_session_begins_at_the_last_heartbeat() {
+    let mut scenario = Scenario::new();
+    heartbeat_as_removed_member(&mut scenario, 40_000);
+    let report = report(&scenario);
+    let entry = only_alarm(&report);
+    assert_eq!(entry.rule, "member_session_expired");
+    assert_eq!((entry.last_time - entry.first_time).as_secs_f64().round() as i64, 40);
+}
+
+#[test]
+fn the_brokers_set_the_session_timeout_of_the_newer_protocols() {
+    fn remedy<R: Request>(version: i16, request: &R, responses: [R::Response; 2]) -> String {
+        let mut scenario = Scenario::new();
+        scenario.client_id = "worker-2";
+        let connection = scenario.connect(HOST_1);
+        for response in responses {
+            scenario.pause(50_000);
+            scenario.request(connection, version, request);
+            scenario.respond(connection, &response);
+        }
+        report(&scenario).problems[0].remedy.to_string()
+    }
+
+    let request = ConsumerGroupHeartbeatRequest::default()
+        .with_group_id(billing_id())
+        .with_member_id(text("a"))
+        .with_member_epoch(5);
+    let response = ConsumerGroupHeartbeatResponse::default().with_member_epoch(5);
+    let of_consumer = remedy(1, &request, [0, 25].map(|code| response.clone().with_error_code(code)));
+    assert!(
+        of_consumer.contains("longer than the brokers' group.consumer.session.timeout.ms,"),
+        "{of_consumer}"
+    );
+
+    let request = ShareGroupHeartbeatRequest::default()
+        .with_group_id(billing_id())
+        .with_member_id(text("a"))
+        .with_member_epoch(5);
+    let response = ShareGroupHeartbeatResponse::default().with_member_epoch(5);
+    let of_share = remedy(1, &request, [0, 25].map(|code| response.clone().with_error_code(code)));
+    assert!(
+        of_share.contains("longer than the brokers' group.share.session.timeout.ms,"),
+        "{of_share}"
+    );
+}
 
 #[test]
 fn the_session_of_a_member_lasts_while_it_waits_for_a_rebalance() {
