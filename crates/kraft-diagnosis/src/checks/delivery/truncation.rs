@@ -97,7 +97,9 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
             failure = failure.saying(text, remedy).given(Circumstance::PartialView);
         } else if let (Some(servers), true) = (truncation.servers, truncation.is_of_appends) {
             let (text, remedy) = describe_reuse(target, truncation, servers);
-            failure = failure.saying(text, remedy);
+            // The words name the producer whose record may be lost, which need not have got the first response.
+            let producer = truncation.acks_1_client.unwrap_or(truncation.client);
+            failure = failure.saying(text, remedy).of_client(producer);
         }
         out.failure(Component::Partition(target), failure)
             .because(election.map(|election| unclean_election(election.leader, target, truncation.to, true)));
