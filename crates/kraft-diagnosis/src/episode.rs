@@ -21,6 +21,7 @@ use super::finding::{
 };
 use super::frames::FrameSet;
 use super::joining::JoinStep;
+use super::outcomes::OutcomeCounts;
 use super::period::Period;
 use super::repeat::Repeat;
 use super::rule::{Blame, Rule};
@@ -600,8 +601,8 @@ pub struct Episode {
     /// For an endpoint, the clients that made the first attempts of `streak`. A cause that is only found at a later
     /// attempt lists them as affected, too.
     pub(crate) earlier_clients: Clients,
-    /// The number of failed connections, which are the attempts that have an `outcome`.
-    pub failed_connections: u32,
+    /// The failed connections, which are the attempts that have an `outcome`.
+    pub failed_connections: OutcomeCounts,
     /// Whether earlier attempts have had another error code or another outcome than the latest.
     pub has_mixed_failures: bool,
     /// `None` while the episode is open.
@@ -645,10 +646,12 @@ impl Episode {
 
     /// Opens an episode.
     pub(crate) fn new(component: Component, failure: Failure, number: u32) -> Episode {
+        let mut failed_connections = OutcomeCounts::default();
+        failed_connections.add(failure.outcome, failure.seen());
         Episode {
             component,
             frames: failure.frames(),
-            failed_connections: if failure.outcome.is_some() { failure.attempts } else { 0 },
+            failed_connections,
             earlier_clients: Clients::new(),
             has_mixed_failures: false,
             streak: failure.seen(),
@@ -801,7 +804,10 @@ impl Episode {
         if !self.is_one_finding() {
             self.frames.extend(&failure.frames());
         }
-        self.failed_connections += u32::from(failure.outcome.is_some());
+        // A failure without an outcome, such as a further retransmission, prolongs the last failed connection.
+        let connections = Occurrences::new(failure.first.at, failure.last.at, failure.outcome.is_some().into());
+        let outcome = failure.outcome.or(self.failure.outcome);
+        self.failed_connections.add(outcome, connections);
         self.has_mixed_failures |= failure.differs_from(&self.failure);
         let is_alike = failure
             .outcome
@@ -1002,7 +1008,9 @@ impl Episode {
             attempts: self.failure.attempts.saturating_add(next.failure.attempts),
             ..next.failure.clone().after(&self.failure)
         };
-        self.failed_connections += next.failed_connections;
+        for (outcome, attempts) in next.failed_connections.iter() {
+            self.failed_connections.add(Some(outcome), attempts);
+        }
         self.frames.extend(&next.frames);
         self.add_requests(next.requests.iter().copied());
         for cause in &next.causes {

@@ -128,6 +128,7 @@ impl Report {
     }
 
     /// The numbers of brokers and of controllers in their tables, each with its noun. A combined node counts as both.
+    /// If several processes claim one id, only the ids can be counted.
     pub(crate) fn count_nodes(&self) -> [(usize, &'static str); 2] {
         let count = |rows: &mut dyn Iterator<Item = &Cells>, id| {
             HashSet::from_iter(rows.map(|row| (row.number(id), row.text("cluster").map(str::to_owned)))).len()
@@ -136,10 +137,14 @@ impl Report {
             [QuorumRole::Observer, QuorumRole::Replica, QuorumRole::Duplicate].map(|role| Some(role.name()));
         let quorum = self.rows_of("quorum").iter();
         let mut controllers = quorum.filter(|row| !may_be_broker.contains(&row.text("state")));
-        [
-            (count(&mut self.rows_of("brokers").iter(), "broker"), "broker"),
-            (count(&mut controllers, "node"), "controller"),
-        ]
+        let brokers = self.rows_of("brokers");
+        let broker_ids = count(&mut brokers.iter(), "broker");
+        let noun = if broker_ids < brokers.len() {
+            "broker id"
+        } else {
+            "broker"
+        };
+        [(broker_ids, noun), (count(&mut controllers, "node"), "controller")]
     }
 
     /// The number of clients in the table of producers or consumers whose last request has succeeded, and that have not gone.

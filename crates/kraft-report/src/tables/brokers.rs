@@ -1,17 +1,20 @@
-//! The brokers table, with a row for each broker process. Two processes with the same `node.id` have a row each.
+//! The brokers table, with a row for the latest process of each broker. Two processes that claim the same `node.id` have a
+//! row each.
 
 use std::fmt::Write;
 
+use foldhash::{HashMap, HashSet};
 use kraft_diagnosis::Argument;
 use kraft_protocol::schema::messages::{
     BROKER_HEARTBEAT_REQUEST as HEARTBEAT, BROKER_REGISTRATION_REQUEST as REGISTRATION,
 };
-use kraft_protocol::util::{Direction, FrameRef, Name, RedactableText, TimeDelta, Timestamp};
+use kraft_protocol::util::{Direction, FrameRef, Name, OrderBy, RedactableText, TimeDelta, Timestamp};
 use kraft_state::{
     BrokerChange, BrokerProcess, BrokerStatus, Change, MAX_PROCESSES, ProcessId, ProcessStatus, SessionEnd, Stage,
     State,
 };
 
+use super::counters::Period;
 use super::failures;
 use super::table::Table;
 use crate::cell::{Cell, ColumnType};
@@ -35,6 +38,8 @@ pub(crate) struct BrokerRow {
     logged: Option<FrameRef>,
     unfenced: Option<FrameRef>,
     last_request_at: Option<Timestamp>,
+    /// The time from its first registration or heartbeat to its last. Other requests do not tell their process.
+    active: Option<Period>,
     /// Whether the controller has granted its shutdown.
     has_shut_down: bool,
     /// The offset in the metadata log that its last heartbeat reports.
@@ -95,6 +100,7 @@ impl BrokerRow {
             logged: None,
             unfenced: None,
             last_request_at: None,
+            active: None,
             has_shut_down: false,
             metadata_offset: None,
             heartbeats: 0,
@@ -150,6 +156,28 @@ impl BrokerRow {
         }
     }
 
+    /// Whether a `later` process with the same id is a restart of this one, and not its rival.
+    fn is_succeeded_by(&self, later: &BrokerRow, state: &State) -> bool {
+        let (Some(own), Some(next)) = (self.process(state), later.process(state)) else {
+            return false;
+        };
+        let has_same_name = own.listener.is_known() && own.listener.host == next.listener.host;
+        let has_same_source = self.host.is_some() && self.host == later.host;
+        if !has_same_name && !has_same_source {
+            return false;
+        }
+        let overlaps = self
+            .active
+            .zip(later.active)
+            .is_some_and(|(own, next)| own.last > next.first);
+        match state.process_status(self.process) {
+            ProcessStatus::Known(BrokerStatus::Gone) => next.accepted.is_some() || !overlaps,
+            // A rival that is rejected at the end of the capture may fit between two heartbeats.
+            ProcessStatus::Known(_) => next.accepted.is_some() && !overlaps,
+            _ => !overlaps,
+        }
+    }
+
     /// Counts a request of the process, or the response to it.
     fn count(&mut self, pdu: &TappedPdu) {
         // Later requests with this broker id come from its successor, which fetches the metadata log before it registers.
@@ -163,6 +191,16 @@ impl BrokerRow {
             self.metadata_offset = Some(offset).filter(|offset| *offset >= 0);
         }
         self.host = Some(pdu.client.host);
+        if pdu.is_request_of(REGISTRATION.key) || pdu.is_request_of(HEARTBEAT.key) {
+            let time = pdu.frame_ref.time;
+            self.active = Some(
+                Period {
+                    first: time,
+                    last: time,
+                }
+                .including(self.active),
+            );
+        }
         if pdu.is_request_of(REGISTRATION.key) {
             self.registration_attempts += 1;
         }
@@ -186,6 +224,30 @@ impl BrokerTable {
     fn row(&mut self, process: Option<ProcessId>) -> Option<&mut BrokerRow> {
         let process = process?;
         self.brokers.get_or_insert_with(process, || BrokerRow::new(process))
+    }
+
+    /// The processes that have a successor on the same host.
+    fn replaced_processes(&self, state: &State) -> HashSet<ProcessId> {
+        /// The number of later processes among which a successor is looked for.
+        const MAX_COMPARED: usize = 64;
+
+        let mut by_node: HashMap<_, Vec<&BrokerRow>> = HashMap::default();
+        for (_, row) in self.brokers.iter() {
+            if let Some(process) = row.process(state) {
+                by_node.entry(process.node).or_default().push(row);
+            }
+        }
+        let mut replaced = HashSet::default();
+        for rows in by_node.values_mut() {
+            rows.order_by(|row| row.accepted.map(|at| at.time).or(row.active.map(|active| active.first)));
+            for (index, row) in rows.iter().enumerate() {
+                let mut later = rows[index + 1..].iter().take(MAX_COMPARED);
+                if later.any(|later| row.is_succeeded_by(later, state)) {
+                    replaced.insert(row.process);
+                }
+            }
+        }
+        replaced
     }
 
     /// Counts a change of the process, or of another one that the metadata log names.
@@ -219,14 +281,11 @@ impl Table for BrokerTable {
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let state = context.state;
-        let rows = self.brokers.iter().filter(|(process, _)| {
-            state
-                .cluster
-                .brokers
-                .process(*process)
-                .is_none_or(|process| state.is_broker(process))
+        let replaced = self.replaced_processes(state);
+        let rows = self.brokers.iter().map(|(_, row)| row).filter(|row| {
+            row.process(state).is_none_or(|process| state.is_broker(process)) && !replaced.contains(&row.process)
         });
-        let section = context.section::<BrokerRow>(rows.map(|(_, row)| row), self.brokers.omitted());
+        let section = context.section::<BrokerRow>(rows, self.brokers.omitted());
         vec![section, failures::section(context)]
     }
 }

@@ -1,4 +1,4 @@
-//! The section for failed connections, with a row for each server and cause. Several tables include it.
+//! The section for failed connections, with a row for each server, outcome and cause. Several tables include it.
 //!
 //! A client that is rejected before its first request has no client id, so these rows do not name clients.
 
@@ -18,11 +18,11 @@ use crate::rows::{
     to_integer, word, write_server_filter,
 };
 
-/// A server, and why connections to it fail.
+/// A server, and how and why connections to it fail.
 #[derive(Clone, Debug)]
 struct FailureRow {
     server: Endpoint,
-    outcome: Option<&'static str>,
+    outcome: &'static str,
     headline: Arc<LoggedFinding>,
     /// What is known about the end of its failures.
     state: EntryState,
@@ -37,7 +37,7 @@ impl Row for FailureRow {
         named("Address", |row, _| Some(row.server.into())),
         status(),
         report_section(),
-        word("State", |row, _| row.outcome),
+        word("State", |row, _| Some(row.outcome)),
         timestamp("First seen", |row| Some(row.period.first)),
         timestamp("Last seen", |row| Some(row.period.last)),
         integer("Attempts", |row, _| to_integer(row.attempts)),
@@ -56,57 +56,52 @@ impl Row for FailureRow {
     }
 }
 
-/// The servers that the section has.
-pub(super) fn servers(context: &TableContext) -> HashSet<Endpoint> {
-    context.failed_connections.iter().map(|failed| failed.server).collect()
-}
-
-/// Builds the section. Each row shows its most severe failure, and of those the last one.
-pub(crate) fn section(context: &TableContext) -> TableSection {
-    let mut rows: CountedRows<_, FailureRow> = CountedRows::default();
-    for FailedConnections {
-        server,
-        episode,
-        headline,
-        state,
-    } in &context.failed_connections
-    {
-        let failure = FailureRow {
-            server: *server,
-            outcome: episode.failure.outcome,
-            headline: Arc::clone(headline),
-            state: *state,
-            attempts: episode.failed_connections,
-            period: Period {
-                first: episode.failure.first.at.time,
-                last: episode.failure.last.at.time,
-            },
-        };
-        // Failures that only TCP shows share one row for each server.
-        let cause = if headline.finding.rule.info.group == ExpertGroup::Sequence {
-            None
-        } else {
-            Some(headline.finding.text.wording())
-        };
-        let new_row = || FailureRow {
-            attempts: 0,
-            ..failure.clone()
-        };
-        let Some(row) = rows.get_or_insert_with((failure.server, cause), new_row) else {
-            continue;
-        };
-        row.attempts = row.attempts.saturating_add(failure.attempts);
-        row.state = row.state.min(failure.state);
-        row.period = row.period.including(Some(failure.period));
+impl FailureRow {
+    /// Counts some attempts of an episode. The row shows its most severe finding, and of those the last one.
+    fn add(&mut self, failed: &FailedConnections, attempts: u32, period: Period) {
+        self.attempts = self.attempts.saturating_add(attempts);
+        self.state = self.state.min(failed.state);
+        self.period = self.period.including(Some(period));
         let rank = |logged: &LoggedFinding| {
             (
                 !logged.finding.rule.is_only_in_report(),
                 logged.finding.rule.info.severity,
             )
         };
-        if rank(&row.headline) <= rank(headline) {
-            row.outcome = failure.outcome;
-            row.headline = failure.headline;
+        if rank(&self.headline) <= rank(&failed.headline) {
+            self.headline = Arc::clone(&failed.headline);
+        }
+    }
+}
+
+/// The servers that the section has.
+pub(super) fn servers(context: &TableContext) -> HashSet<Endpoint> {
+    context.failed_connections.iter().map(|failed| failed.server).collect()
+}
+
+/// Builds the section.
+pub(crate) fn section(context: &TableContext) -> TableSection {
+    let mut rows: CountedRows<_, FailureRow> = CountedRows::default();
+    for failed in &context.failed_connections {
+        // Failures that only TCP shows share one row for each server and outcome.
+        let finding = &failed.headline.finding;
+        let cause = (finding.rule.info.group != ExpertGroup::Sequence).then(|| finding.text.wording());
+        for (outcome, attempts) in failed.episode.failed_connections.iter() {
+            let period = Period {
+                first: attempts.first.time,
+                last: attempts.last.time,
+            };
+            let new_row = || FailureRow {
+                server: failed.server,
+                outcome,
+                headline: Arc::clone(&failed.headline),
+                state: failed.state,
+                attempts: 0,
+                period,
+            };
+            if let Some(row) = rows.get_or_insert_with((failed.server, outcome, cause), new_row) {
+                row.add(failed, attempts.count, period);
+            }
         }
     }
     rows.section(context)
