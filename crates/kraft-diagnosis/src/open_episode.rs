@@ -40,6 +40,8 @@ pub(crate) trait EpisodeWriter: FailureSink {
     fn log_cause(&mut self, key: FindingKey, origin: FindingOrigin, cause: Finding, episode: &Episode) -> FindingId;
     /// Records a finding that stands alone. A symptom gets an episode of its own, for this `detail`.
     fn report_at(&mut self, origin: FindingOrigin, detail: Detail, finding: Finding) -> FindingId;
+    /// Counts the earlier errors of `episode` as occurrences of a note that has just been found to explain them.
+    fn backdate(&mut self, _note: FindingId, _episode: &Episode) {}
     /// Stores an episode that goes on.
     fn keep_open(&mut self, episode: Arc<Episode>);
     /// Stores an episode that is over.
@@ -96,7 +98,11 @@ impl<'a> OpenEpisode<'a> {
             self.writer
                 .log_cause(self.key_of(&finding), origin, finding, &self.episode)
         } else {
-            self.writer.report_at(origin, Detail::of(&finding), finding)
+            let id = self.writer.report_at(origin, Detail::of(&finding), finding);
+            if rule.is_note() && self.episode.failure.attributes.error.is_some() {
+                self.writer.backdate(id, &self.episode);
+            }
+            id
         };
         if rule.role != RuleRole::Lint {
             self.explained_by(Some(id));

@@ -276,6 +276,17 @@ impl EpisodeWriter for Recorder<'_> {
         self.log(key, origin, finding, None)
     }
 
+    fn backdate(&mut self, note: FindingId, episode: &Episode) {
+        let Some(logged) = self.engine.log.get(note).filter(|logged| logged.occurrences.count == 1) else {
+            return;
+        };
+        let mut logged = LoggedFinding::clone(logged);
+        self.count_earlier_attempts(&mut logged, episode);
+        if let Some(stored) = self.engine.log.findings.get_mut(&note) {
+            *stored = Arc::new(logged);
+        }
+    }
+
     fn keep_open(&mut self, episode: Arc<Episode>) {
         self.engine.keep(episode, self.state);
     }
