@@ -14,6 +14,7 @@ use super::depth::AnalysisDepth;
 use super::episode::{Detail, Episode, EpisodeWindow, Failure, Persistence};
 use super::finding::{Location, LoggedFinding, hash_of};
 use super::log::ExpertLog;
+use super::outages::Outages;
 use super::period::Period;
 use super::rule::Rule;
 use super::store::EpisodeStore;
@@ -48,6 +49,8 @@ pub struct Engine {
     /// The hashes of the working components that were removed from `working` when their client or group was evicted.
     /// Each is hashed in the form [in which the report counts it](Component::as_counted).
     pub(crate) once_working: Arc<BTreeMap<ComponentKind, HashSet<u64>>>,
+    /// The latest outage of each server.
+    pub(crate) outages: Outages,
     /// The frames in which a connection has failed, in capture order.
     pub(crate) failed_frames: Vec<u32>,
     /// For each component and symptom, the past episodes of all its topics and partitions, and the last frame of the

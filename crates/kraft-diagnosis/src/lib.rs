@@ -39,6 +39,7 @@ mod joining;
 mod links;
 mod log;
 mod open_episode;
+mod outages;
 mod outcomes;
 mod period;
 mod problems;

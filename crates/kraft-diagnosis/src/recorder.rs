@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use kraft_protocol::util::FindingId;
+use kraft_protocol::util::{Endpoint, FindingId, Timestamp};
 use kraft_state::thresholds::MIN_OUTAGE_TIME;
 use kraft_state::{ClusterKey, State};
 use smallvec::SmallVec;
@@ -53,6 +53,12 @@ impl<'a> Recorder<'a> {
         if self.engine.depth.prepares_report() && !self.ignores_successes {
             Arc::make_mut(&mut self.engine.working).entry(component);
         }
+    }
+
+    /// Records a response of `server` to a request that has waited since `since`. Returns whether an outage of that server
+    /// has held it up.
+    pub(crate) fn end_wait(&mut self, server: Endpoint, since: Timestamp) -> bool {
+        self.engine.outages.record_response(server, since, self.state.now)
     }
 
     /// Counts a failure that gets no episode because there are too many, like one whose episode is evicted.
@@ -196,6 +202,7 @@ impl FailureSink for Recorder<'_> {
         let mut origin = self.origin;
         origin.attributes.error = failure.attributes.error;
         let episode = self.engine.take_episode(component, failure, &self.state.capture.clock);
+        self.engine.outages.record_failure(&episode);
         OpenEpisode::new(self, origin, episode)
     }
 

@@ -2,7 +2,7 @@
 
 use kraft_net::MAX_API_KEY;
 use kraft_protocol::schema::messages::*;
-use kraft_protocol::util::{FrameRef, Name, PduId, PduRef, Timestamp};
+use kraft_protocol::util::{FrameRef, Name, PduId, PduRef, TimeDelta, Timestamp};
 
 /// The API keys that a client uses before it produces or consumes.
 const BOOTSTRAP_APIS: [i16; 9] = [
@@ -30,6 +30,10 @@ pub struct ConnectionUsage {
     pub last_response: Option<ReceivedResponse>,
     /// The time at which the last late response began.
     pub(super) late_response_at: Option<Timestamp>,
+    /// The end of the last throttle, long poll or wait for a rebalance. Until then, the server read no further request.
+    pub(super) held_until: Option<Timestamp>,
+    /// The throttle time of the response that is being processed.
+    pub(crate) announced_throttle: TimeDelta,
     /// Whether the server has responded to anything other than ApiVersions.
     pub is_served: bool,
     /// The time of the last BrokerHeartbeat response, if it has shown an unfenced broker that has caught up.

@@ -65,7 +65,7 @@ pub struct LatencyTracker {
     pub role: ConnectionRole,
     /// The end of the last response. All time up to here has been attributed.
     pub accounted_until: Option<Timestamp>,
-    /// The last period in which the broker has held a request on purpose, or may have.
+    /// The last period in which the broker has held a request or throttled the connection on purpose, or may have.
     last_hold: Range<Timestamp>,
     /// The API key of the last response.
     pub(crate) last_api: Option<i16>,
@@ -112,7 +112,8 @@ pub struct Timing {
     pub sending: TimeDelta,
     /// The part of the service time in which the broker waited for new records, as the request allowed.
     pub long_poll: TimeDelta,
-    /// The part of the queue time in which an earlier request was held in a long poll, or for a rebalance.
+    /// The part of the queue time in which the connection was throttled, or an earlier request was held in a long poll or
+    /// for a rebalance.
     pub behind_hold: TimeDelta,
     /// The queue time and the service time; `None` if the capture lacks messages before the response.
     ///
@@ -203,11 +204,11 @@ impl LatencyTracker {
             None => (request.last_byte, request.last_byte),
         };
 
-        // The broker starts on a request when the request has arrived and the previous response is out.
+        // The broker starts on a request when it has arrived, the previous response is out, and its throttle is over.
         let previous_end = self.accounted_until.unwrap_or(request.first_byte);
         let left_client = request.first_byte - self.delay(client);
         let reached_broker = (request.last_byte + self.delay(client.other())).min(response_start);
-        let service_start = reached_broker.max(previous_end).min(response_start);
+        let service_start = reached_broker.max(previous_end + self.throttle).min(response_start);
         let long_poll = exchange.max_long_poll.min(response_start - service_start);
 
         let is_captured = !self.wire.has_missing_bytes;
@@ -235,7 +236,6 @@ impl LatencyTracker {
 
         cursor.advance(if_captured(Phase::Transfer), end);
         let during = cursor.times;
-        self.finish_exchange(end);
 
         let held = if exchange.service_phase == Phase::Rebalance {
             response_start - service_start
@@ -253,6 +253,7 @@ impl LatencyTracker {
             let service = (response_start - service_start - loss_during_service).max(long_poll);
             timing.queue_and_service = Some((queue, service));
         }
+        self.finish_exchange(end);
         ExchangeLatency { before, during, timing }
     }
 
@@ -282,6 +283,10 @@ impl LatencyTracker {
     fn finish_exchange(&mut self, end: Timestamp) {
         self.accounted_until = self.accounted_until.max(Some(end));
         self.throttle = self.outcome.throttle;
+        if self.throttle > TimeDelta::ZERO {
+            // A request that is still queued may have waited through earlier throttles, too.
+            self.last_hold = Timestamp::MIN..end + self.throttle;
+        }
         self.wire.stalls.clear();
     }
 }

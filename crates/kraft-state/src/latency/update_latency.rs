@@ -186,6 +186,7 @@ pub(crate) fn on_exchange_end(
         role: connection.latency.role,
     };
     let fetch_config = connection.fetch.config;
+    let readable_at = connection.readable_at(exchange.fact.first_byte_at);
     let tracker = &mut connection.latency;
 
     let times = ExchangeTimes {
@@ -206,6 +207,7 @@ pub(crate) fn on_exchange_end(
     let finished = FinishedExchange {
         exchange,
         api,
+        readable_at,
         last_pdu,
         client_side,
         latency: &exchange_latency,
@@ -356,6 +358,8 @@ struct FinishedExchange<'a> {
     exchange: &'a Exchange<PendingRequest>,
     /// The API key.
     api: i16,
+    /// The earliest time at which the server could read the first byte of the request.
+    readable_at: Timestamp,
     /// The response, or the request if it gets no response.
     last_pdu: PduRef,
     client_side: Side,
@@ -437,8 +441,8 @@ impl FinishedExchange<'_> {
             return;
         };
         // Long polls and throttling are not the broker's own work.
-        let own_service =
-            (service - self.latency.timing.long_poll - self.latency.during[Phase::Throttle]).max(TimeDelta::ZERO);
+        let queue = queue - self.latency.timing.behind_hold;
+        let own_service = service - self.latency.timing.long_poll;
         stats.timed = stats.timed.saturating_add(1);
         if queue >= NOTICEABLE_DELAY {
             stats.queued = stats.queued.saturating_add(1);
@@ -522,10 +526,10 @@ impl FinishedExchange<'_> {
             return;
         }
 
-        let began = self.exchange.fact.first_byte_at;
+        let began = self.readable_at;
         let mut phases = self.latency.during;
         let requested_wait = phases.sum(&[Phase::LongPoll, Phase::Rebalance]);
-        let latency = self.last_pdu.time - began - requested_wait - self.latency.before[Phase::Throttle];
+        let latency = self.last_pdu.time - began - requested_wait;
         if latency < SlowRequests::THRESHOLD {
             return;
         }

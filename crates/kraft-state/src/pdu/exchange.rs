@@ -119,9 +119,11 @@ impl<'a> DecodedPdu<'a> {
         }
         if !errors.is_empty() {
             let throttle_ms = errors.throttle.map_or(0, |(millis, _)| millis.max(0));
-            let outcome = &mut state.connection_mut(self.pdu.connection).latency.outcome;
-            outcome.throttle = TimeDelta::from_millis(throttle_ms);
-            outcome.has_error = !errors.errors.is_empty();
+            let throttle = TimeDelta::from_millis(throttle_ms);
+            let connection = state.connection_mut(self.pdu.connection);
+            connection.usage.announced_throttle = throttle;
+            connection.latency.outcome.throttle = throttle;
+            connection.latency.outcome.has_error = !errors.errors.is_empty();
         }
         errors
     }
@@ -183,6 +185,9 @@ impl<'a> DecodedPdu<'a> {
             let connection = state.connection_mut(id);
             connection.record_response_start(exchange, pending.first_byte_at);
             update_latency::on_exchange_end(exchange, Some(pending.first_byte_at), id, receiver, pdu_ref, state);
+            state
+                .connection_mut(id)
+                .record_response_end(Some(exchange), pdu.frame.time);
         } else if let Some(request) = self.new_exchange(pending) {
             let mut exchange = request.exchange;
             let (key, _) = exchange.api;
@@ -200,6 +205,7 @@ impl<'a> DecodedPdu<'a> {
             }
         } else if dissection.kind == PduKind::Message && !self.is_request() {
             update_latency::on_unmatched_response(id, receiver, pdu_ref, state);
+            state.connection_mut(id).record_response_end(None, pdu.frame.time);
             // Long after the start of the capture, its request was more likely dropped than sent before.
             let is_late = pdu.frame.time - state.capture.coverage.start > STALE;
             if is_late && state.connection(id).usage.first_request_at.is_none() {

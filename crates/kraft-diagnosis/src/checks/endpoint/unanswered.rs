@@ -23,11 +23,11 @@ use crate::{
 
 rules! {
     /// Fires when a client closes a previously working connection while a response is late, not counting the long poll
-    /// that the request allows or the wait for a rebalance. BrokerHeartbeat also counts on a new connection. A client
-    /// that exits during a slow request looks the same.
+    /// that the request allows, a throttle time or the wait for a rebalance. BrokerHeartbeat also counts on a new
+    /// connection. A client that exits during a slow request looks the same.
     problem REQUEST_TIMEOUT = "request_timeout", "Client gives up on a request whose response is late", consequence;
     /// Fires when the oldest request on an open connection is long overdue at the end of the capture, beyond any long
-    /// poll that it allows. Requests that wait for a rebalance, and connections on which the capture may have missed
+    /// poll or throttle time. Requests that wait for a rebalance, and connections on which the capture may have missed
     /// the response, do not count.
     problem NO_RESPONSE = "no_response", "Request has no response at the end of the capture", outage;
     /// Fires when a client on an undecrypted TLS connection gives up waiting for its first response,
@@ -164,7 +164,7 @@ pub(super) fn abandoned(context: &EventContext) -> Option<(i16, Failure)> {
     let at = PduRef::new(request.request, context.at);
     if let Some(failure) = late_response(request, connection, context.client, context.server, at, context.state) {
         let failure = failure.setback().outcome(NO_RESPONSE_OUTCOME);
-        return Some((api, final_after(failure, HANG + connection.fetch.max_wait_of(api))));
+        return Some((api, final_if_hung(failure, connection.server_delay(request, at.time))));
     }
     abandoned_request(context)?;
     let text = say!(
@@ -180,9 +180,9 @@ pub(super) fn abandoned(context: &EventContext) -> Option<(i16, Failure)> {
     Some((api, failure.of(Detail::Server(context.server)).normal_for(STALE)))
 }
 
-/// Makes a failure final if the client has waited for `limit` before it gave up.
-fn final_after(failure: Failure, limit: TimeDelta) -> Failure {
-    if failure.last.at.time - failure.first.at.time >= limit {
+/// Makes a failure final if the client has only given up after a long `delay`.
+fn final_if_hung(failure: Failure, delay: TimeDelta) -> Failure {
+    if delay >= HANG {
         failure.lasting(Persistence::Final)
     } else {
         failure
@@ -192,8 +192,8 @@ fn final_after(failure: Failure, limit: TimeDelta) -> Failure {
 /// Sets how serious it is that a client gives up on a new connection. Returns `None` if the client may simply have
 /// exited.
 pub(super) fn weigh(failure: Failure, step: Step, context: &EventContext) -> Option<Failure> {
-    if let Some(sent) = overdue_request(context) {
-        return Some(final_after(failure.since(sent), HANG));
+    if let Some((sent, delay)) = overdue_request(context) {
+        return Some(final_if_hung(failure.since(sent), delay));
     }
     match encrypted::hello_timeout(context) {
         Some(waited) if waited >= CONNECT_TIMEOUT => return Some(failure.lasting(Persistence::Final)),
@@ -206,14 +206,14 @@ pub(super) fn weigh(failure: Failure, step: Step, context: &EventContext) -> Opt
     may_get_cause.then(|| failure.separate_for("early").given(Circumstance::ImpatientClient))
 }
 
-/// The frame of the request that waits, if its response is late.
-fn overdue_request(context: &EventContext) -> Option<FrameRef> {
+/// The frame of the request that waits, and the delay of its response, if that is late.
+fn overdue_request(context: &EventContext) -> Option<(FrameRef, TimeDelta)> {
     let request = context.pending_request().filter(|request| !request.waits_for_group())?;
-    let allowed = context.connection?.fetch.max_wait_of(request.api.0) + LATE_RESPONSE;
-    if context.at.time - request.sent_at < allowed {
+    let delay = context.connection?.server_delay(request, context.at.time);
+    if delay < LATE_RESPONSE {
         return None;
     }
-    context.state.capture.pdus.frame_ref(request.request)
+    Some((context.state.capture.pdus.frame_ref(request.request)?, delay))
 }
 
 /// Whether the server is a controller, or gets a Kafka request on the port of one.
@@ -329,7 +329,7 @@ fn why_abandoned(context: &EventContext, streak: Occurrences) -> Option<Finding>
     let api = api_name(key);
     let seconds = seconds(waited);
     let wait = connection.fetch.max_wait_of(key);
-    if waited >= wait + LATE_RESPONSE && !call.waits_for_group() {
+    if connection.server_delay(call, context.at.time) >= LATE_RESPONSE && !call.waits_for_group() {
         let cause = say!(
             "{server} did not respond to the {api} request within {seconds} s, so {client} gave up",
             server,
@@ -396,7 +396,15 @@ fn late_response(
         .shown_by(at, waited)
         .shown_by(sent, "The start of the wait")
         .saying(text, remedy);
-    Some(failure.of(Detail::Server(server)).since(sent))
+    Some(failure.of(Detail::Server(server)).since(readable(sent, connection)))
+}
+
+/// A request, with the time at which its server could read it.
+fn readable(request: PduRef, connection: &Connection) -> PduRef {
+    PduRef {
+        time: connection.readable_at(request.time),
+        ..request
+    }
 }
 
 /// The request on a connection that is a problem if it waits long enough. Returns `None` if there is none, or if its
@@ -437,7 +445,8 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Finalizer)
         let activities = state.connections_of(client).filter_map(|other| other.usage.activity);
         until = until.min(activities.map(|activity| activity.last_request_at).max()?);
     }
-    let overdue = state.capture.clock.observed_time(request.sent_at, until) - allowed;
+    let start = readable(sent, connection);
+    let overdue = state.capture.clock.observed_time(start.time, until) - allowed;
     if overdue < STALE {
         return None;
     }
@@ -455,7 +464,7 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Finalizer)
         why_late(request)
     };
     let is_doubtful = overdue < RESPONSE_TIMEOUT || state.may_lack_end_after(sent.frame_ref());
-    let mut failure = Failure::new(&NO_RESPONSE, sent)
+    let mut failure = Failure::new(&NO_RESPONSE, start)
         .saying(text, remedy)
         .of(Detail::Server(server))
         .lasting(Persistence::Held)

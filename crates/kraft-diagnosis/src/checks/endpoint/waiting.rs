@@ -25,8 +25,7 @@ pub(crate) fn given_up(context: &EventContext) -> Option<u32> {
     let connection = context.connection?;
     // Old clients do not ask for the versions, so nothing is known of their connections.
     let is_kafka = connection.session.has_sent_api_versions || connection.exchanges.has_seen_response();
-    let is_late =
-        context.at.time - call.sent_at >= HANG + connection.fetch.max_wait_of(call.api.0) && !call.waits_for_group();
+    let is_late = connection.server_delay(call, context.at.time) >= HANG && !call.waits_for_group();
     if !is_kafka || !is_late || is_response_under_way(context) || context.may_lack_answer() {
         return None;
     }

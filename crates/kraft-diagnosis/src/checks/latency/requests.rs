@@ -1,6 +1,6 @@
 //! Requests to a server take seconds. That is one symptom of the server, whichever clients and APIs show it.
 
-use kraft_protocol::util::{Endpoint, PduRef, TimeDelta};
+use kraft_protocol::util::{Endpoint, TimeDelta};
 use kraft_state::thresholds::{LATE_RESPONSE, MIN_SUSTAINED_TIME, QUIET};
 use kraft_state::{BreakdownKey, Phase, PhaseTimes, SlowRequests};
 
@@ -13,15 +13,20 @@ use crate::{Argument, Component, Detail, Failure, FailureSink, Recorder, Sentenc
 
 rules! {
     /// Fires when a response takes seconds beyond any long poll that its request allows, or a client gets a sustained
-    /// series of slow responses from one server. Waits for a rebalance, broker registrations and quorum requests do not
-    /// count. The delay may be in the network rather than the server.
+    /// series of slow responses from one server. Throttle times, waits for a rebalance or during an outage of that
+    /// server, broker registrations and quorum requests do not count. The delay may be in the network rather than the server.
     problem SLOW_RESPONSES = "slow_responses", "Requests to a server take seconds", consequence;
 }
 
 /// Checks whether a response is late, or is one of many that its client gets slowly.
 pub(in crate::checks) fn on_message(context: &Context, out: &mut Recorder) {
     let Some(exchange) = context.exchange else { return };
-    if !out.engine().depth.prepares_report() || context.facts.is_forwarded || !is_timed(context.facts.request_info) {
+    if !out.engine().depth.prepares_report() || context.facts.is_forwarded {
+        return;
+    }
+    // An outage has an entry of its own.
+    let is_held_up_by_outage = out.end_wait(context.facts.server, exchange.fact.first_byte_at);
+    if is_held_up_by_outage || !is_timed(context.facts.request_info) {
         return;
     }
     let server = Component::Server(context.facts.server);
@@ -38,7 +43,7 @@ pub(in crate::checks) fn on_message(context: &Context, out: &mut Recorder) {
         return;
     };
     let run = sustained_run(context);
-    let latency = context.facts.now - exchange.fact.first_byte_at;
+    let latency = context.facts.now - wait.began;
     let is_slow = wait.own >= LATE_RESPONSE || run.is_some();
     // A request that has queued behind a late one may still be the slowest of all.
     let is_new_peak = open.is_some_and(|open| {
@@ -52,7 +57,7 @@ pub(in crate::checks) fn on_message(context: &Context, out: &mut Recorder) {
     if !was_slow && pause >= max_pause {
         out.end_without_recovery(server, None, &SLOW_RESPONSES);
     }
-    out.failure(server, slow_response(context, wait.request, latency, run));
+    out.failure(server, slow_response(context, &wait, run));
 }
 
 /// The run of slow requests that a response continues, if that is more than a hiccup.
@@ -69,15 +74,25 @@ fn sustained_run<'a>(context: &Context<'a>) -> Option<&'a SlowRequests> {
 }
 
 /// The failure for one slow response. Its episode keeps the words of the slowest.
-fn slow_response(context: &Context, request: PduRef, latency: TimeDelta, run: Option<&SlowRequests>) -> Failure {
+fn slow_response(context: &Context, wait: &Wait, run: Option<&SlowRequests>) -> Failure {
     let facts = context.facts;
     let state = context.state;
     let server = facts.server;
+    let request = wait.request;
+    let latency = facts.now - wait.began;
     let longest = Argument::Time(latency);
+    let left_out = if context.connection().fetch.max_wait_of(facts.kind.key) > TimeDelta::ZERO {
+        ", not counting its long poll"
+    } else if wait.began > request.time {
+        ", not counting the time before the server could read it"
+    } else {
+        ""
+    };
     let slowest = say!(
-        "{api} from {client}",
+        "{api} from {client}{left_out}",
         api = api_name(facts.kind.key),
-        client = facts.client
+        client = facts.client,
+        left_out
     );
     let text = say!(
         "Requests to {server} are slow: responses take up to {longest} ({slowest})",
@@ -95,15 +110,17 @@ fn slow_response(context: &Context, request: PduRef, latency: TimeDelta, run: Op
         None => SEE_BREAKDOWN,
     };
     let waited = say!(
-        "The request in frame {frame} has waited for {longest}",
+        "The request in frame {frame} has waited for {longest}{left_out}",
         frame = request.frame,
-        longest
+        longest,
+        left_out
     );
+    let start = run.map_or(wait.start(), |run| run.responses.first.into());
     let mut failure = Failure::new(&SLOW_RESPONSES, facts.pdu_ref())
         .shown_by(facts.pdu_ref(), waited)
         .shown_by(request, "The start of the wait")
         .saying(text, remedy)
-        .since(run.map_or(request, |run| run.responses.first))
+        .since(start)
         .of_client(facts.client)
         .fading();
     failure.attributes.api = Some(facts.kind.key);
