@@ -10,6 +10,7 @@ pub(super) mod closed;
 mod connect;
 mod encrypted;
 mod foreign;
+mod hangs;
 mod path;
 mod relevance;
 mod security;
@@ -127,5 +128,6 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Final
     addresses::at_end(state, successes, out);
     silent::at_end(state, out);
     unanswered::at_end(state, out);
+    hangs::at_end(state, out);
     unidentified::at_end(state, out);
 }

@@ -238,6 +238,7 @@ fn lost_on_the_way(context: &EventContext, waited: TimeDelta) -> Option<Finding>
     ))
 }
 
+/// The cause for one request that hangs. If others hang, too, [`super::hangs::at_end`] rewords it.
 fn hangs(context: &EventContext) -> Option<Finding> {
     given_up(context).filter(|unacknowledged| *unacknowledged <= 1)?;
     let request = context.pending_request()?;
@@ -246,13 +247,13 @@ fn hangs(context: &EventContext) -> Option<Finding> {
     // A long poll is acknowledged at once, so a link that breaks afterwards looks the same.
     let cause = if is_fetch_api(request.api.0) {
         say!(
-            "{server} does not respond to {api} requests in time, or its responses are lost",
+            "{server} did not respond to one {api} request in time, or its response was lost",
             server,
             api
         )
     } else {
         say!(
-            "{server} does not respond to {api} requests in time, although TCP acknowledges them",
+            "{server} did not respond to one {api} request in time, although TCP acknowledged it",
             server,
             api
         )

@@ -168,7 +168,7 @@ fn a_broken_link_between_brokers_is_one_entry() {
     let outage = only_alarm(&report);
     assert_eq!(
         &*outage.text,
-        "Broker 2 on 10.83.0.2:9091 does not respond to Fetch requests in time, or its responses are lost"
+        "Broker 2 on 10.83.0.2:9091 did not respond to one Fetch request in time, or its response was lost"
     );
     assert!(outage.remedy.starts_with("Check the network"), "{outage}");
     for victim in ["tried to commit offsets", "tried to produce"] {
@@ -186,7 +186,7 @@ fn an_outage_that_is_over_has_ended() {
     let outage = only_alarm(&report);
     assert_eq!(
         &*outage.text,
-        "Broker 2 on 10.83.0.2:9091 does not respond to Fetch requests in time, or its responses are lost"
+        "Broker 2 on 10.83.0.2:9091 did not respond to one Fetch request in time, or its response was lost"
     );
     assert_eq!(outage.state, kraft_diagnosis::EntryState::Ended);
     assert_eq!(

@@ -2,20 +2,26 @@
 
 use std::time::Duration;
 
-use kafka_protocol::messages::{FetchRequest, JoinGroupRequest, MetadataRequest, MetadataResponse};
+use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
+use kafka_protocol::messages::{
+    FetchRequest, JoinGroupRequest, MetadataRequest, MetadataResponse, RequestHeader, ResponseHeader,
+};
 use kafka_protocol::protocol::Request;
 use kraft_net::seen;
 use kraft_report::Verdict;
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::frames::frames_in;
+use kraft_testing::produce::framed;
 use kraft_testing::produce_v3::{request, response};
-use kraft_testing::recordings::{report_of_file, report_of_frames, report_of_recording};
-use kraft_testing::scenario::HOST_1;
+use kraft_testing::recordings::{only_alarm, report_of_file, report_of_frames, report_of_recording};
+use kraft_testing::reports::report;
+use kraft_testing::scenario::{HOST_1, Scenario};
+use kraft_testing::scenes::clients::{connect_client, exchange_produce, produce_request, produce_response};
 use kraft_testing::scenes::connections::{
     CLIENT, ConnectionFinding, OPEN, close_during_fetch, connect_to_kafka_4, findings, rules,
 };
 use kraft_testing::sections::ReportSection::{Notes, Problems, Warnings};
-use kraft_testing::sections::listed_rules;
+use kraft_testing::sections::{listed_entries, listed_rules};
 
 #[test]
 fn a_broker_that_receives_requests_and_is_silent_hangs() {
@@ -34,7 +40,7 @@ fn a_broker_that_receives_requests_and_is_silent_hangs() {
     assert!(
         hangs[0]
             .text
-            .starts_with("[::]:9093 does not respond to Metadata requests in time, although TCP acknowledges them. "),
+            .starts_with("[::]:9093 did not respond to one Metadata request in time, although TCP acknowledged it. "),
         "{hangs:?}"
     );
     assert!(gives_up(3, &metadata, 1).is_empty(), "the client just exits");
@@ -154,4 +160,95 @@ fn an_abandoned_request_that_later_succeeds_is_a_resolved_problem() {
 fn a_broker_does_not_hang_if_the_request_only_arrives_at_the_end() {
     let report = report_of_recording("request-lost-on-the-way");
     assert_eq!(listed_rules(&report), [(Warnings, "request_lost")], "{report}");
+}
+
+#[test]
+fn a_server_is_not_late_while_it_throttles_the_connection() {
+    let rules_after = |throttle_ms, wait_ms, responds| {
+        let mut scenario = Scenario::new();
+        let connection = connect_client(&mut scenario, "shop");
+        scenario.tcp_frame(connection, OPEN, CLIENT, 0);
+        exchange_produce(&mut scenario, connection, 0, None, throttle_ms);
+        scenario.request(connection, 9, &produce_request());
+        scenario.pause(wait_ms);
+        if responds {
+            scenario.respond(connection, &produce_response(0, None));
+        } else {
+            scenario.tcp_frame(connection, OPEN | seen::FIN, CLIENT, 1);
+        }
+        let report = report(&scenario);
+        let entries = listed_entries(&report).flat_map(|(_, entry)| entry.with_related());
+        let mut rules = Vec::from_iter(entries.map(|entry| entry.rule.to_string()));
+        rules.sort();
+        rules
+    };
+    assert_eq!(rules_after(30_000, 30_500, true), ["quota_exceeded"]);
+    assert_eq!(rules_after(30_000, 60_000, true), ["quota_exceeded", "slow_responses"]);
+    assert_eq!(rules_after(30_000, 30_500, false), ["quota_exceeded"]);
+    assert_eq!(rules_after(30_000, 60_000, false), ["broker_hangs", "quota_exceeded"]);
+}
+
+#[test]
+fn the_open_requests_at_one_server_are_one_entry() {
+    let mut scenario = Scenario::new();
+    let producer = connect_client(&mut scenario, "shop");
+    exchange_produce(&mut scenario, producer, 0, None, 0);
+    scenario.request(producer, 9, &produce_request());
+    scenario.pause(10_000);
+    let admin = connect_client(&mut scenario, "admin");
+    exchange_produce(&mut scenario, admin, 0, None, 0);
+    scenario.request(admin, 9, &MetadataRequest::default());
+    let other = connect_client(&mut scenario, "other");
+    for _ in 0..40 {
+        scenario.pause(1000);
+        exchange_produce(&mut scenario, other, 0, None, 0);
+    }
+    let report = report(&scenario);
+    let hang = only_alarm(&report);
+    assert!(
+        hang.text
+            .ends_with("has not responded to requests on 2 connections, for up to 50 s"),
+        "{report}"
+    );
+    assert_eq!(hang.related, []);
+}
+
+#[test]
+fn a_node_that_hangs_on_two_listeners_has_one_entry() {
+    let mut writer = CaptureWriter::new();
+    let mut connections = [(40_000, 9092), (40_001, 9094)].map(|(client, server)| writer.open(client, server));
+    for (connection, port) in connections.iter_mut().zip([9092, 9094]) {
+        let broker = MetadataResponseBroker::default()
+            .with_node_id(1.into())
+            .with_host("10.20.0.2".into())
+            .with_port(port);
+        let metadata = MetadataResponse::default().with_brokers(vec![broker]);
+        let header = RequestHeader::default()
+            .with_request_api_key(MetadataRequest::KEY)
+            .with_request_api_version(4);
+        writer.send(
+            connection,
+            End::Client,
+            &framed(&header, &MetadataRequest::default(), 4),
+        );
+        writer.send(
+            connection,
+            End::Server,
+            &framed(&ResponseHeader::default(), &metadata, 4),
+        );
+        writer.send(connection, End::Client, &request(1));
+        writer.send(connection, End::Server, &response(1, 0));
+        writer.send(connection, End::Client, &request(2));
+    }
+    for _ in 0..50 {
+        writer.pause(Duration::from_secs(1));
+        for connection in &mut connections {
+            writer.send(connection, End::Server, &[]);
+        }
+    }
+    let report = report_of_frames(&frames_in(&writer.finish()));
+    assert_eq!(
+        &*only_alarm(&report).text,
+        "Broker 1 does not respond to requests in time, neither on 10.20.0.2:9092 nor on 10.20.0.2:9094"
+    );
 }

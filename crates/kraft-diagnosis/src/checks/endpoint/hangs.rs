@@ -1,0 +1,186 @@
+//! The requests that hang at one node at the same time are one fault, whatever their APIs and listeners. They get the same
+//! words here, and so make one entry. A single request keeps its own words, because a healthy broker that waits for another
+//! one looks the same.
+
+use foldhash::HashMap;
+use kraft_protocol::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
+use kraft_protocol::util::{Endpoint, FindingId, OrderBy};
+use kraft_state::thresholds::MAX_NORMAL_WAIT;
+use kraft_state::{NodeId, State};
+
+use super::unanswered::{BROKER_HANGS, CONTROLLER_UNRESPONSIVE, NO_RESPONSE};
+use crate::period::Period;
+use crate::{Argument, Engine, Extent, FailureSink, Finalizer, Sentence, api_name, measured, say};
+
+const SEE_LOG: &str = "See its log. A thread dump shows where the requests hang";
+
+/// The node at which requests hang, or its address if the capture does not tell the node.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Responder {
+    Node(NodeId),
+    Address(Endpoint),
+}
+
+/// Where some unanswered requests are recorded.
+#[derive(Clone, Copy)]
+enum HungRecord {
+    /// A finding about requests that their clients have given up.
+    Abandoned(FindingId),
+    /// The number of a `no_response` episode.
+    Open(u32),
+}
+
+/// Some unanswered requests at one address.
+struct HungRequests {
+    record: HungRecord,
+    server: Endpoint,
+    period: Period,
+    count: u32,
+    /// The name of their API. `None` if the words already speak of any request, or of a TLS handshake.
+    api: Option<&'static str>,
+    remedy: Sentence,
+}
+
+/// Rewords the findings and episodes of the nodes at which several requests hang.
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+    let mut by_responder: HashMap<Responder, Vec<HungRequests>> = HashMap::default();
+    for requests in hung_requests(out.engine(), state) {
+        let responder = responder_at(requests.server, state);
+        by_responder.entry(responder).or_default().push(requests);
+    }
+
+    let mut words_of_episodes = HashMap::default();
+    for (responder, all) in by_responder {
+        for hang in split_by_time(all) {
+            let Some(text) = describe(&hang, responder, state) else {
+                continue;
+            };
+            let remedy = &hang[0].remedy;
+            let is_shared = hang.iter().all(|other| other.remedy.wording() == remedy.wording());
+            let remedy = if is_shared { remedy.clone() } else { SEE_LOG.into() };
+            for requests in &hang {
+                match requests.record {
+                    HungRecord::Abandoned(id) => out.reword(id, text.clone(), remedy.clone()),
+                    HungRecord::Open(number) => _ = words_of_episodes.insert(number, text.clone()),
+                }
+            }
+        }
+    }
+    out.revise(&[&NO_RESPONSE], |episode, _| {
+        let common = words_of_episodes.get(&episode.number);
+        if let (Some((text, _)), Some(common)) = (episode.failure.words.as_deref_mut(), common) {
+            *text = common.clone();
+        }
+        true
+    });
+}
+
+fn hung_requests(engine: &Engine, state: &State) -> Vec<HungRequests> {
+    let mut all = Vec::new();
+    for logged in engine.log.findings.values() {
+        let is_hang = [&BROKER_HANGS, &CONTROLLER_UNRESPONSIVE].contains(&logged.finding.rule);
+        let (Some(server), true) = (logged.origin.attributes.server, is_hang) else {
+            continue;
+        };
+        all.push(HungRequests {
+            record: HungRecord::Abandoned(logged.id),
+            server,
+            period: logged.period(),
+            count: logged.occurrences.count,
+            api: api_in(&logged.finding.text),
+            remedy: logged.finding.remedy.clone(),
+        });
+    }
+    for episode in engine.episodes().filter(|it| *it.failure.symptom == NO_RESPONSE) {
+        let (Some(server), Some((text, remedy))) = (episode.server(), episode.failure.words.as_deref()) else {
+            continue;
+        };
+        all.push(HungRequests {
+            record: HungRecord::Open(episode.number),
+            server,
+            period: Period::between(episode.failure.first.at, episode.judged_at(state)),
+            count: episode.failure.attempts,
+            api: api_in(text),
+            remedy: (*remedy).into(),
+        });
+    }
+    all
+}
+
+fn api_in(text: &Sentence) -> Option<&'static str> {
+    match text.value("api")? {
+        Argument::Term(name) => Some(name),
+        _ => None,
+    }
+}
+
+fn responder_at(server: Endpoint, state: &State) -> Responder {
+    match state.responder_at(server) {
+        Some(id) => Responder::Node(state.cluster_at(server).node(id)),
+        None => Responder::Address(server),
+    }
+}
+
+/// Splits the requests at one node into hangs. A client only shows a hang when it gives up, which may take `MAX_NORMAL_WAIT`.
+fn split_by_time(mut all: Vec<HungRequests>) -> Vec<Vec<HungRequests>> {
+    all.order_by(|requests| (requests.period.first.time, requests.period.first.frame));
+    let mut hangs: Vec<(Period, Vec<HungRequests>)> = Vec::new();
+    for requests in all {
+        match hangs.last_mut() {
+            Some((period, hang)) if period.is_near(requests.period, MAX_NORMAL_WAIT) => {
+                *period = period.join(requests.period);
+                hang.push(requests);
+            }
+            _ => hangs.push((requests.period, vec![requests])),
+        }
+    }
+    hangs.into_iter().map(|(_, hang)| hang).collect()
+}
+
+/// The words for all requests of a hang. Returns `None` if their own words are better.
+fn describe(hang: &[HungRequests], responder: Responder, state: &State) -> Option<Sentence> {
+    let server = hang[0].server;
+    let other = hang.iter().find(|requests| requests.server != server);
+    if let (Responder::Node(node), Some(other)) = (responder, other) {
+        let mut listeners = [server, other.server];
+        listeners.order_by(|listener| listener.port);
+        let is_controller = |listener: &Endpoint| state.endpoints.servers.get(*listener).is_controller;
+        return Some(say!(
+            "{role} {id} does not respond to requests in time, neither on {server} nor on {other}",
+            role = if listeners.iter().any(is_controller) {
+                "Node"
+            } else {
+                "Broker"
+            },
+            id = node.id,
+            server = listeners[0],
+            other = listeners[1]
+        ));
+    }
+
+    let count: u64 = hang.iter().map(|requests| u64::from(requests.count)).sum();
+    if count == 1 || hang.iter().all(|requests| requests.api.is_none()) {
+        return None;
+    }
+    let is_abandoned = |requests: &HungRequests| matches!(requests.record, HungRecord::Abandoned(_));
+    let fetches = [FETCH_REQUEST.key, SHARE_FETCH_REQUEST.key].map(|key| Some(api_name(key)));
+    Some(if !hang.iter().any(is_abandoned) {
+        say!(
+            "{server} has not responded to requests on {count} connections, for up to {seconds} s",
+            server,
+            count = measured(count),
+            seconds = Extent::Seconds
+        )
+    } else if hang.iter().all(|requests| fetches.contains(&requests.api)) {
+        // A long poll is acknowledged at once, so a link that breaks afterwards looks the same.
+        say!(
+            "{server} does not respond to Fetch requests in time, or its responses are lost",
+            server
+        )
+    } else {
+        say!(
+            "{server} does not respond to requests in time, although TCP acknowledges them",
+            server
+        )
+    })
+}
