@@ -119,7 +119,8 @@ impl Circumstances {
         self.0 &= !(1 << circumstance as u32);
     }
 
-    const fn contains(self, circumstance: Circumstance) -> bool {
+    /// Whether the set has this circumstance.
+    pub(crate) const fn contains(self, circumstance: Circumstance) -> bool {
         self.0 & (1 << circumstance as u32) != 0
     }
 

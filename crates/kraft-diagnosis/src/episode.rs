@@ -128,8 +128,9 @@ pub struct Failure {
     pub first: Location,
     /// The latest evidence of the failure.
     pub last: Location,
-    /// The end of a failure that announces its length, as a throttle does. `Timestamp::MIN` for others.
-    pub(crate) announced_end: Timestamp,
+    /// The time until which the failure is known to last beyond its latest evidence, as a throttle that announces its
+    /// length does. `Timestamp::MIN` for others.
+    pub(crate) known_end: Timestamp,
     /// The packets that show a state. Without any, `first` and `last` are cited.
     pub citations: Vec<Citation>,
     /// The number of failed attempts.
@@ -175,7 +176,7 @@ impl Failure {
             max_pause: EPISODE_GAP,
             first: at,
             last: at,
-            announced_end: Timestamp::MIN,
+            known_end: Timestamp::MIN,
             citations: Vec::new(),
             attempts: 1,
             persistence: Persistence::Transient,
@@ -484,7 +485,7 @@ impl Failure {
     fn after(mut self, earlier: &Failure) -> Failure {
         self.first = std::cmp::min_by_key(earlier.first, self.first, |first| first.at.frame);
         self.last = std::cmp::max_by_key(earlier.last, self.last, |last| last.at.frame);
-        self.announced_end = self.announced_end.max(earlier.announced_end);
+        self.known_end = self.known_end.max(earlier.known_end);
         self.outcome = self.outcome.or(earlier.outcome);
         self.seen_in = self.seen_in.or(earlier.seen_in);
         if let (Some(repeat), Some(earlier)) = (&mut self.repeat, &earlier.repeat) {
@@ -517,7 +518,7 @@ impl Failure {
         let end = match self.persistence() {
             Persistence::Held => now,
             Persistence::Transient | Persistence::Snapshot | Persistence::Final | Persistence::Damage => {
-                self.last.at.time.max(self.announced_end)
+                self.last.at.time.max(self.known_end)
             }
         };
         clock.observed_time(self.first.at.time, end).max(TimeDelta::ZERO)
@@ -532,10 +533,10 @@ impl Failure {
         Senders::Nodes(cluster.unwrap_or_else(|| state.unknown_cluster()))
     }
 
-    /// The time from the start of the failure to its latest evidence, or to its announced end.
+    /// The time from the start of the failure to its latest evidence, or to its known end.
     pub(crate) fn period(&self) -> Period {
         let mut period = Period::between(self.first.at, self.last.at);
-        period.last.time = period.last.time.max(self.announced_end);
+        period.last.time = period.last.time.max(self.known_end);
         period
     }
 
@@ -546,6 +547,16 @@ impl Failure {
             || self.is_slowness()
             || self.repeat.is_some()
             || self.persistence == Persistence::Held
+    }
+
+    /// Whether the failure is a state that needs no new evidence to go on: an open request, a server that is still down,
+    /// a broker that is out of service, or a wrong setting.
+    pub(crate) fn is_held(&self) -> bool {
+        let is_wrong_setting = self.words.is_none() && !self.symptom.is_note();
+        let is_standing = self.symptom.blame == Blame::Outage || is_wrong_setting;
+        self.persistence() == Persistence::Held
+            || self.circumstances.contains(Circumstance::ServerStillDown)
+            || (self.symptom.is_state && is_standing)
     }
 
     /// Whether the failure is that requests to a server are slow.

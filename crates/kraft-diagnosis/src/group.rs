@@ -4,10 +4,10 @@ use std::cmp::Reverse;
 
 use foldhash::HashMap;
 use kraft_protocol::bytes::ExpertGroup;
-use kraft_protocol::util::OrderBy;
+use kraft_protocol::util::{OrderBy, TimeDelta};
 use kraft_state::thresholds::QUIET;
 
-use super::component::ComponentKind;
+use super::component::{ComponentKind, Status};
 use super::finding::LoggedFinding;
 use super::period::{EntryState, Period};
 use super::problems::JudgedEpisode;
@@ -101,15 +101,25 @@ impl<'a> EntryGroup<'a> {
         self.periods.iter().copied().fold(self.periods[0], Period::join)
     }
 
-    /// The state of the entry, from the members with the status of the main problem: `Ongoing` if any of them is
-    /// ongoing, `Ended` if all of the most recent ones were seen to end, and otherwise `LastSeen`.
+    /// The state of the entry: `Ongoing` if any member is, because the times of the entry then reach the end of the
+    /// capture. Otherwise, it is `Ended` if all of the most recent members with the status of the main problem were seen
+    /// to end. A single error says nothing about later times, so it is never ongoing.
     pub fn state(&self) -> EntryState {
         let status = self.main().status;
+        let is_single_error =
+            self.span().length() == TimeDelta::ZERO && self.members.iter().all(|member| member.is_single_error());
+        let goes_on = self.members.iter().any(|member| member.state == EntryState::Ongoing);
+        if goes_on && status != Status::Resolved && !is_single_error {
+            return EntryState::Ongoing;
+        }
         let worst = self.members.iter().filter(|member| member.status == status);
         let end = worst.clone().map(|member| member.period.last.time).max();
-        let latest =
-            worst.filter(|member| member.state == EntryState::Ongoing || Some(member.period.last.time + QUIET) >= end);
-        latest.map(|member| member.state).fold(EntryState::Ended, Ord::min)
+        let mut latest = worst.filter(|member| Some(member.period.last.time + QUIET) >= end);
+        if latest.all(|member| member.state == EntryState::Ended) {
+            EntryState::Ended
+        } else {
+            EntryState::LastSeen
+        }
     }
 
     /// Adds periods, and merges those without a quiet gap between them.

@@ -2,7 +2,8 @@
 
 use std::fmt::{self, Display};
 
-use kraft_protocol::util::{FrameRef, TimeDelta};
+use kraft_protocol::util::{FrameRef, TimeDelta, Timestamp};
+use kraft_state::thresholds::QUIET;
 
 /// A time span with its first and last frame.
 #[derive(Clone, Copy, Debug)]
@@ -44,6 +45,11 @@ impl Period {
         self.first.time - other.last.time <= gap && other.first.time - self.last.time <= gap
     }
 
+    /// Whether no quiet gap lies between the period and the time `now`.
+    pub(crate) fn reaches(self, now: Timestamp) -> bool {
+        now - self.last.time <= QUIET
+    }
+
     /// The time from the start to the end.
     pub(crate) fn length(self) -> TimeDelta {
         self.last.time - self.first.time
@@ -54,7 +60,7 @@ impl Period {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EntryState {
-    /// The problem lasts until the end of the capture.
+    /// The last period of the problem reaches the end of the capture.
     Ongoing,
     /// The problem has stopped showing, but nothing proves a recovery. Damage that is done has this state, too.
     LastSeen,

@@ -11,7 +11,7 @@ use kraft_protocol::schema::error_codes::{ClientReaction, code};
 use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::util::{Endpoint, FindingId, OrderBy, TimeDelta};
 use kraft_state::facts::redirects::is_unavailable;
-use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, STALE};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME};
 use kraft_state::{ClusterKey, Occurrences, State};
 
 use super::component::{Component, ComponentKind, Status};
@@ -73,10 +73,20 @@ impl JudgedEpisode {
         periods
     }
 
+    /// Whether the problem holds between its attempts, and the next one is not overdue.
+    pub fn may_go_on(&self) -> bool {
+        (self.episode.failure.is_continuous() || self.is_outage()) && !self.is_over
+    }
+
+    /// Whether the problem is one error response or one failed connection.
+    pub(crate) fn is_single_error(&self) -> bool {
+        let failure = &self.episode.failure;
+        failure.attempts == 1 && (failure.attributes.error.is_some() || failure.outcome.is_some())
+    }
+
     /// The time in which the problem can explain others. An error or damage does not last beyond its evidence.
     pub(crate) fn reach(&self, state: &State) -> Period {
-        let lasts = self.episode.failure.is_continuous() || self.is_outage();
-        if lasts && !self.is_over && self.status <= Status::Warning {
+        if self.may_go_on() && self.status <= Status::Warning {
             self.period
                 .join(Period::between(self.period.first, self.episode.judged_at(state)))
         } else {
@@ -186,10 +196,10 @@ impl JudgedEpisode {
 
     /// The place where the component was seen working again. `None` if it was not.
     pub fn recovery(&self) -> Option<Location> {
-        if self.state == EntryState::Ongoing {
-            None
-        } else {
+        if self.state == EntryState::Ended {
             self.episode.recovered_at()
+        } else {
+            None
         }
     }
 
@@ -384,7 +394,7 @@ impl<'a> JudgedCapture<'a> {
                     component: self.latest_component(open),
                     episode: Arc::clone(open),
                     status: Status::Note,
-                    state: if is_stale {
+                    state: if is_stale || !cause.period().reaches(self.state.now) {
                         EntryState::LastSeen
                     } else {
                         EntryState::Ongoing
@@ -478,27 +488,6 @@ impl<'a> JudgedCapture<'a> {
         }
     }
 
-    /// What is known about the end of a symptom. Unless it is continuous, it only goes on while it is repeated.
-    fn state_of(&self, judgment: &Judgment, headline: &Finding) -> EntryState {
-        let episode = &judgment.episode;
-        let is_one_event = episode.failure.persistence() == Persistence::Damage && episode.failure.attempts == 1;
-        let silence = self.state.now - episode.failure.last.at.time;
-        let is_repeated = !is_one_event && silence <= STALE.max(episode.failure.seen().mean_interval() * 2);
-        let goes_on = if episode.is_open() {
-            episode.failure.is_continuous() || headline.rule.blame == Blame::Outage || is_repeated
-        } else {
-            judgment.status != Status::Resolved
-        };
-        let has_cluster_ended = self.state.now - episode.judged_at(self.state).time > STALE;
-        if judgment.is_ongoing && goes_on && !has_cluster_ended {
-            EntryState::Ongoing
-        } else if episode.recovered_at().is_some() {
-            EntryState::Ended
-        } else {
-            EntryState::LastSeen
-        }
-    }
-
     /// One problem for each of the best causes of a symptom, or one for the bare symptom if it has no cause. The causes
     /// do not affect the status.
     fn problems_of(&mut self, judgment: &Judgment) -> Vec<JudgedEpisode> {
@@ -516,36 +505,38 @@ impl<'a> JudgedCapture<'a> {
         }
         let lacks_causes = episode.causes.len() == MAX_CAUSES
             || (self.engine.log.evictions > 0 && episode.causes.iter().any(|id| self.engine.log.get(*id).is_none()));
-        let mut period = episode.extent();
-        if episode.failure.announced_end > self.state.now {
-            period = Period::between(period.first, self.state.latest_frame());
-        }
-        let is_held = episode.failure.persistence() == Persistence::Held
-            || (episode.failure.symptom.is_state && episode.failure.symptom.blame == Blame::Outage);
-        if is_held && judgment.is_ongoing && episode.recovered_at().is_none() {
-            period = Period::between(period.first, episode.judged_at(self.state));
-        }
-        // A finding that holds without being repeated, such as a wrong setting, has no `symptom`, and does not expire.
-        let is_long_ago = symptom.is_some() && self.state.now - episode.failure.last.at.time > MAX_NORMAL_WAIT;
+        let period = judgment.period(self.state);
+        // A finding that holds without being repeated, such as a wrong setting, has no `symptom`, and does not expire. Nor
+        // does a stall, which its check has found again at the end of its cluster.
+        let confirmed_at = if episode.failure.symptom.is_state && !episode.failure.fades() {
+            episode.judged_at(self.state)
+        } else {
+            period.last
+        };
+        let patience = MAX_NORMAL_WAIT.max(episode.failure.seen().mean_interval() * 2);
+        let is_long_ago = symptom.is_some() && self.state.now - confirmed_at.time > patience;
         let mut problems = Vec::new();
         for mut headline in headlines {
             // The causes that remain would give a count that is too low.
             if lacks_causes {
                 Arc::make_mut(&mut headline).frames = FrameSet::unknown();
             }
-            let state = self.state_of(judgment, &headline.finding);
-            problems.push(JudgedEpisode {
+            let mut problem = JudgedEpisode {
                 component: self.latest_component(episode),
                 episode: Arc::clone(episode),
                 status: judgment.status,
-                state,
+                state: EntryState::LastSeen,
                 period,
-                is_over: !judgment.is_ongoing || (is_long_ago && state != EntryState::Ongoing),
+                is_over: !judgment.is_ongoing || is_long_ago,
                 is_blip: !judgment.is_notable(),
                 symptom: symptom.clone(),
                 headline,
                 follows_from,
-            });
+            };
+            // The periods depend on the headline.
+            let latest = problem.periods().pop().unwrap_or(period);
+            problem.state = judgment.entry_state(latest, self.state.now);
+            problems.push(problem);
         }
         problems
     }
@@ -569,7 +560,9 @@ impl<'a> JudgedCapture<'a> {
         };
         let cause = self.ranked_causes(episode).into_iter().next();
         if let Some(headline) = cause.or_else(|| self.describe(&unjudged)) {
-            let state = self.state_of(self.judge(episode).as_ref().unwrap_or(&unjudged), &headline.finding);
+            let judged = self.judge(episode);
+            let judgment = judged.as_ref().unwrap_or(&unjudged);
+            let state = judgment.entry_state(judgment.period(self.state), self.state.now);
             self.failed_connections.push(FailedConnections {
                 server,
                 episode: unjudged.episode,

@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use kraft_net::CaptureClock;
 use kraft_protocol::util::{TimeDelta, Timestamp};
+use kraft_state::State;
 use kraft_state::thresholds::{LATE_RESPONSE, LONG_AGO, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, REPEATED};
 
 use super::circumstance::Effect;
 use super::component::Status;
 use super::episode::{Episode, Failure, PastEpisodes, Persistence};
+use super::period::{EntryState, Period};
 use super::repeat::Repeat;
 use super::rule::{Blame, RuleRole};
 use super::sentence::{Argument, Extent, measured, seconds};
@@ -37,6 +39,34 @@ impl Judgment {
         self.status <= Status::Warning
             || self.length >= min_length
             || self.episode.failure.persistence() != Persistence::Transient
+    }
+
+    /// The time from the first failure to the last evidence. A state that is still held lasts until the end of the capture.
+    pub(crate) fn period(&self, state: &State) -> Period {
+        let episode = &self.episode;
+        let extent = episode.extent();
+        if episode.failure.known_end > state.now {
+            Period::between(extent.first, state.latest_frame())
+        } else if self.is_ongoing && episode.failure.is_held() && episode.recovered_at().is_none() {
+            Period::between(extent.first, episode.judged_at(state))
+        } else {
+            extent
+        }
+    }
+
+    /// What is known about the end of a problem whose `latest` period the report shows. Only that period can make it
+    /// ongoing, so the state and the times of an entry agree.
+    pub(crate) fn entry_state(&self, latest: Period, now: Timestamp) -> EntryState {
+        let failure = &self.episode.failure;
+        let may_go_on = self.is_ongoing && self.status != Status::Resolved;
+        let is_done = failure.persistence() == Persistence::Damage && failure.attempts == 1 && !failure.is_held();
+        if may_go_on && latest.reaches(now) && !is_done {
+            EntryState::Ongoing
+        } else if !may_go_on && self.episode.recovered_at().is_some() {
+            EntryState::Ended
+        } else {
+            EntryState::LastSeen
+        }
     }
 
     /// The words or the number for a placeholder.
@@ -134,7 +164,7 @@ pub(crate) fn judge(
             episode: Arc::clone(total),
             length: past.longest,
             is_ongoing: at_end.is_some()
-                || total.failure.announced_end > now
+                || total.failure.known_end > now
                 || (keeps_recurring(total, now) && !has_faded(&total.failure, has_worked, now)),
         })
     });
@@ -214,7 +244,6 @@ fn has_faded(episode: &Failure, has_worked: bool, now: Timestamp) -> bool {
 #[cfg(test)]
 mod tests {
     use kraft_protocol::util::{FrameRef, Name};
-    use kraft_state::State;
 
     use super::*;
     use crate::circumstance::Circumstance;

@@ -75,7 +75,9 @@ impl ProblemTracker {
             let main = group.main();
             let is_known = main.keys().iter().any(|key| self.known.contains(key));
             let is_news = !is_known || main.period.last.frame > self.last_frame;
-            if main.status == Status::Problem && (is_news || group.state() == EntryState::Ongoing) {
+            // An outage stays open between two attempts, however far its clients back off.
+            let goes_on = group.state() == EntryState::Ongoing || main.may_go_on();
+            if main.status == Status::Problem && (is_news || goes_on) {
                 opened.extend(self.confirm(group, builder.entry(group), now));
             }
         }

@@ -19,8 +19,6 @@ const MAX_TICK_PERCENT: f64 = 94.0;
 pub(super) struct TimeAxis {
     start: Timestamp,
     duration: TimeDelta,
-    /// The time of the last frame. The axis goes on to the end of the last interval.
-    pub(super) capture_end: Timestamp,
 }
 
 /// A labeled mark on the time axis.
@@ -41,11 +39,7 @@ impl TimeAxis {
         if duration <= TimeDelta::ZERO {
             return None;
         }
-        Some(TimeAxis {
-            start,
-            duration,
-            capture_end: report.capture.end?,
-        })
+        Some(TimeAxis { start, duration })
     }
 
     /// The position of a time, from 0 to 100.

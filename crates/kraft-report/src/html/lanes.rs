@@ -149,10 +149,8 @@ fn problem_lanes(list: EntryList, axis: &TimeAxis, limits: PageLimits) -> Markup
 fn stripe(list: EntryList, index: usize, axis: &TimeAxis, text: &str) -> Markup {
     html! {
         @if let Some(entry) = list.entries.get(index) {
-            // An open problem lasts until the end of the capture, however long ago it last occurred.
-            @let end = if entry.ongoing { axis.capture_end } else { entry.last_time };
             a.stripe.(list.class) href={ "#" (anchor(list, index)) } title=(list.name_of(index))
-                style=(extent_css(entry.first_time, end, axis)) { (text) }
+                style=(extent_css(entry.first_time, entry.last_time, axis)) { (text) }
         }
     }
 }

@@ -125,11 +125,13 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
             target,
             offset = measured(open.offset)
         );
-        let failure = with_stable_offset(Failure::repeated(&TRANSACTION_OPEN, open.occurrences), target, open)
+        let mut failure = with_stable_offset(Failure::repeated(&TRANSACTION_OPEN, open.occurrences), target, open)
             .saying(text, remedy)
             .lasting(Persistence::Final)
             .given_if(is_writing || !is_blocked, Circumstance::MakesProgress)
             .given_if(length < MAX_NORMAL_WAIT, Circumstance::Inconclusive);
+        // The responses in a fetch session leave the partition out while nothing changes.
+        failure.known_end = open.occurrences.first.time + length;
         out.failure(component, failure);
     }
 }

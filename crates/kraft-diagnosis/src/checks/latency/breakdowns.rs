@@ -1,7 +1,7 @@
 //! A client spends much of its time waiting for one thing. This file has what the bottlenecks in the other files share.
 
 use kraft_net::StallFrames;
-use kraft_protocol::util::{Endpoint, PduRef, TimeDelta};
+use kraft_protocol::util::{Endpoint, OrderBy, PduRef, TimeDelta};
 use kraft_state::facts::ClientKey;
 use kraft_state::thresholds::{FAR, MIN_SUSTAINED_TIME, OFTEN, SHORTEST_BREAKDOWN};
 use kraft_state::{
@@ -239,13 +239,14 @@ impl AssessedBreakdown<'_> {
     }
 }
 
-/// Limits a failure to the time from the first retransmission to the last. It keeps the PDUs by which filters select it.
+/// Limits a failure to the time from the first retransmission to the last but one. The last one has got through, and TCP's
+/// backoff may put it long after the loss. The failure keeps the PDUs by which filters select it.
 pub(super) fn during_loss(mut failure: Failure, frames: &StallFrames) -> Failure {
-    let first = frames.retransmissions().min_by_key(|at| at.frame);
-    let last = frames.retransmissions().max_by_key(|at| at.frame);
-    if let (Some(first), Some(last)) = (first, last) {
+    let mut retransmissions = Vec::from_iter(frames.retransmissions());
+    retransmissions.order_by(|at| at.frame);
+    if let Some(&first) = retransmissions.first() {
         failure.first.at = first;
-        failure.last.at = last;
+        failure.last.at = retransmissions[retransmissions.len().saturating_sub(2)];
     }
     failure
 }

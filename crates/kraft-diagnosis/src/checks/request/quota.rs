@@ -75,7 +75,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
         .given(Circumstance::MayBeIntended);
     // A client that is throttled for long gets few responses, so each of them counts.
     if pause >= SAME_EVENT {
-        failure.announced_end = facts.now + pause;
+        failure.known_end = facts.now + pause;
         out.past_failure(context.requests(), failure.setback()).because(cause);
     } else {
         out.failure(context.requests(), failure).because(cause);

@@ -122,11 +122,11 @@ fn no_slow_server_is_hidden_under_another_one_or_under_a_loss() {
 #[test]
 fn all_slow_servers_are_named() {
     expect![[r#"
-        Problem 1, ongoing: Requests to 3 servers are slow: responses take up to 3.1 s at 10.83.0.3:9092, 2.6 s at 10.83.0.1:9092 and 8.0 s at 10.83.0.2:9092.
-          Affected  e.g. payments-changes-api (10.83.132.149), stock-commands-api (10.83.135.11) and kgo (10.83.135.14)
-          When      22:39:10 to 22:39:34 (24 s), 49 times
+        Problem 1, ongoing: Requests to 3 servers are slow: responses take up to 3.1 s at 10.83.0.3:9092, 2.6 s at 10.83.0.1:9092 and 3.1 s at 10.83.0.2:9092.
+          Affected  e.g. payments-changes-ledger (10.83.132.150), stock-commands-mailer (10.83.134.11) and cart-metrics-mailer (10.83.135.15)
+          When      22:39:11 to 22:39:34 (23 s), 49 times
           Fix       Nodes wait for each other to replicate, so one slow node can delay the others. Check the log and request metrics of each. The latency breakdown (--table latency) shows where the time goes.
-          Packets   frame.number in {125, 243, 943, 1381}  (rule slow_responses)"#]].assert_eq(&alarm_text(&report_of("one-broker-stutters")));
+          Packets   frame.number in {101, 191, 1288, 1407}  (rule slow_responses)"#]].assert_eq(&alarm_text(&report_of("one-broker-stutters")));
 }
 
 #[test]
@@ -136,11 +136,12 @@ fn an_outage_and_the_loss_that_it_has_caused_have_their_own_times() {
           When     22:40:49
           Fix      Unless the topic was deleted and created again, use acks=all. With acks=1, even a clean leader change can lose the latest records.
           Packets  frame.number in {237, 259, 296, 300}  (rule log_truncated)
-        Warning 1, ended: Broker 2 on 10.83.0.2:9092 does not respond to ApiVersions requests in time, although TCP acknowledges them.
-          When     22:40:19 to 22:40:49 (30 s), 3 times
-          Fix      See its log. A thread dump shows where the request hangs.
-          Related  3 not shown.
-          Packets  frame.number in {87, 131, 217, 244}  (rule broker_hangs)"#]].assert_eq(&alarm_text(&report_of("loss-after-freeze")));
+        Warning 1, ended: Broker 2 on 10.83.0.2:9092 does not respond to requests in time, although TCP acknowledges them.
+          Affected  e.g. stock-commands-api (10.83.135.11) and users-logs-api (10.83.132.156)
+          When      22:40:11 to 22:40:49 (38 s), 5 times
+          Fix       See its log. A thread dump shows where the requests hang.
+          Related   2 not shown.
+          Packets   frame.number in {87, 131, 217, 244}  (rule broker_hangs)"#]].assert_eq(&alarm_text(&report_of("loss-after-freeze")));
 }
 
 #[test]
@@ -156,7 +157,7 @@ fn a_failed_sync_group_leads_with_the_error_and_its_advice() {
 #[test]
 fn the_reason_for_an_invalid_config_is_quoted() {
     expect![[r#"
-        Problem 1, ongoing: Client shop got INVALID_CONFIG (40) when it tried to create topic orders-dafd: Unknown topic config name: cleanup.polcy.
+        Problem 1, last seen: Client shop got INVALID_CONFIG (40) when it tried to create topic orders-dafd: Unknown topic config name: cleanup.polcy.
           When     13:05:33
           Packets  frame.number in {21, 23}  (rule request_failed)"#]]
     .assert_eq(&alarm_text(&report_of("unknown-config")));
@@ -448,10 +449,13 @@ fn an_entry_counts_the_brief_failures_of_other_clients_in_its_period() {
 #[test]
 fn a_failure_that_goes_on_does_not_join_a_resolved_one() {
     let resolved = [[0].as_slice(), &[NOT_ENOUGH_REPLICAS; 8], &[0]].concat();
-    let report = report_of_results(&[("shop", &resolved), ("till", &[0, NOT_ENOUGH_REPLICAS])]);
+    let report = report_of_results(&[
+        ("shop", &resolved),
+        ("till", &[0, NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS]),
+    ]);
     let entries = listed_entries(&report).filter(|(_, entry)| entry.rule == "not_enough_replicas");
     let found = Vec::from_iter(entries.map(|(section, entry)| (section, entry.ongoing, entry.count)));
-    assert_eq!(found, [(Resolved, false, Some(8)), (Notes, true, Some(1))]);
+    assert_eq!(found, [(Resolved, false, Some(8)), (Notes, true, Some(2))]);
 }
 
 #[test]

@@ -147,9 +147,12 @@ fn an_error_is_only_a_warning_once_its_client_has_moved_on() {
 
 #[test]
 fn slowness_goes_on_between_two_slow_responses_although_others_are_served() {
-    let mut producer = Producer::new();
-    producer.send(4, 0, 25_000).switch_to("till").work(20);
-    assert_eq!(report(&producer.scenario).problems[0].state, EntryState::Ongoing);
+    let state_after = |seconds| {
+        let mut producer = Producer::new();
+        producer.send(4, 0, 25_000).switch_to("till").work(seconds);
+        report(&producer.scenario).problems[0].state
+    };
+    assert_eq!([14, 20].map(state_after), [EntryState::Ongoing, EntryState::LastSeen]);
 }
 
 #[test]

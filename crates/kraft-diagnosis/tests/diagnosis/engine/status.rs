@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use kraft_report::Verdict;
+use kraft_diagnosis::EntryState;
+use kraft_report::{Entry, Verdict};
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::frames::{Frame, frames_in};
 use kraft_testing::produce_v3::{request, response};
@@ -10,7 +11,7 @@ use kraft_testing::recordings::{
     frames_until_recovery, ongoing_entries, ongoing_in, report_of_file, report_of_frames, report_of_sorted,
 };
 use kraft_testing::sections::ReportSection::{Notes, Problems, Warnings};
-use kraft_testing::sections::{ReportSection, listed_rules};
+use kraft_testing::sections::{ReportSection, listed_entries, listed_rules};
 
 const LEADER_NOT_AVAILABLE: i16 = 5;
 
@@ -71,7 +72,7 @@ const UNRESOLVED: [(&str, ReportSection, &str, &str); 13] = [
         "hangs-on-produce.pcap",
         Problems,
         "broker_hangs",
-        "does not respond to Produce requests in time",
+        "does not respond to requests in time",
     ),
     (
         "other-user-logs-in.pcap",
@@ -139,11 +140,14 @@ fn a_recovery_on_other_hosts_resolves_no_problem() {
 fn unrelated_successes_resolve_no_problem() {
     for (name, section, rule, expected_text) in UNRESOLVED {
         let report = report_of_file(name);
-        assert_eq!(ongoing_in(&report, rule), [section], "{name}: {report}");
-        assert!(
-            ongoing_entries(&report, rule).all(|(_, entry)| entry.headline().contains(expected_text)),
-            "{name}: {report}"
-        );
+        let is_single_error = |entry: &Entry| entry.count == Some(1) && entry.state == EntryState::LastSeen;
+        let unresolved = listed_entries(&report).filter(|(_, entry)| entry.ongoing || is_single_error(entry));
+        let entries = Vec::from_iter(unresolved.filter(|(_, entry)| entry.rule == rule));
+        let [(found_in, entry)] = entries[..] else {
+            panic!("{name}: {report}")
+        };
+        assert_eq!(found_in, section, "{name}: {report}");
+        assert!(entry.headline().contains(expected_text), "{name}: {report}");
     }
 }
 

@@ -105,11 +105,11 @@ fn another_cluster_or_resource_does_not_end_a_failure() {
         isr-beside-other-cluster: Problems
           replica_out_of_sync, ongoing: Broker 3 has dropped out of the in-sync replicas (ISR) of orders-0, and has not returned
         rejected-in-sequence: Problems
-          request_failed, ongoing: Client client-id got INVALID_REGULAR_EXPRESSION (128) when it tried to be a member of group grp: SubscribedTopicRegex `[` is not a valid regular expression: missing closing ]
-          request_failed, ongoing: Client client-id got INVALID_REQUEST (42) when it tried to complete ConsumerGroupHeartbeat requests: GroupId can't be empty
+          request_failed, last seen: Client client-id got INVALID_REGULAR_EXPRESSION (128) when it tried to be a member of group grp: SubscribedTopicRegex `[` is not a valid regular expression: missing closing ]
+          request_failed, last seen: Client client-id got INVALID_REQUEST (42) when it tried to complete ConsumerGroupHeartbeat requests: GroupId can't be empty
         config-rejected: Problems
-          request_failed, ongoing: Client adminclient-7 got INVALID_CONFIG (40) when it tried to change the configuration of topic bar: Unknown topic config name: not.a.real.topic.config
-          request_failed, ongoing: Client adminclient-7 got UNKNOWN_TOPIC_OR_PARTITION (3) when it tried to change the configuration of topic baz: The topic 'baz' does not exist
+          request_failed, last seen: Client adminclient-7 got INVALID_CONFIG (40) when it tried to change the configuration of topic bar: Unknown topic config name: not.a.real.topic.config
+          request_failed, last seen: Client adminclient-7 got UNKNOWN_TOPIC_OR_PARTITION (3) when it tried to change the configuration of topic baz: The topic 'baz' does not exist
     "#]].assert_eq(&summary(&[
         "isr-beside-other-cluster",
         "rejected-in-sequence",
