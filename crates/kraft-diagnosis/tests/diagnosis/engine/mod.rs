@@ -1,5 +1,6 @@
 //! Tests of the engine: the expert log, status and folding.
 
+mod consistency;
 mod earned;
 mod eviction;
 mod hiding;
@@ -9,5 +10,6 @@ mod past;
 mod problems;
 mod statements;
 mod status;
+mod times;
 mod variants;
 mod verdicts;
