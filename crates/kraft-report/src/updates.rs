@@ -75,10 +75,16 @@ impl ProblemTracker {
             let main = group.main();
             let is_known = main.keys().iter().any(|key| self.known.contains(key));
             let is_news = !is_known || main.period.last.frame > self.last_frame;
+            // While the capture runs, even a single error may be the first of many.
+            let is_ongoing = main.state == EntryState::Ongoing || group.state() == EntryState::Ongoing;
             // An outage stays open between two attempts, however far its clients back off.
-            let goes_on = group.state() == EntryState::Ongoing || main.may_go_on();
-            if main.status == Status::Problem && (is_news || goes_on) {
-                opened.extend(self.confirm(group, builder.entry(group), now));
+            if main.status == Status::Problem && (is_news || is_ongoing || main.may_go_on()) {
+                let mut entry = builder.entry(group);
+                if is_ongoing {
+                    entry.state = EntryState::Ongoing;
+                    entry.ongoing = true;
+                }
+                opened.extend(self.confirm(group, entry, now));
             }
         }
         let mut updates = self.close(&incidents, &builder, now);
