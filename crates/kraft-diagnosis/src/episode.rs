@@ -33,6 +33,9 @@ pub(crate) const MAX_CAUSES: usize = 1024;
 /// The outcome of a connection that fails because of its client's settings. Other clients on its host may succeed.
 pub(crate) const REJECTED_OUTCOME: &str = "rejected";
 
+/// The [outcome](crate::Failure::outcome) of a connection whose server is silent.
+pub(crate) const NO_RESPONSE_OUTCOME: &str = "no response";
+
 /// The maximum number of periods of an episode.
 const MAX_PARTS: usize = 8;
 

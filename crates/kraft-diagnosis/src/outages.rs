@@ -3,8 +3,7 @@
 use kraft_protocol::util::{Cache, Endpoint, Timestamp};
 use kraft_state::thresholds::MIN_OUTAGE_TIME;
 
-use super::checks::NO_RESPONSE_OUTCOME;
-use super::episode::Episode;
+use super::episode::{Episode, NO_RESPONSE_OUTCOME};
 use super::rule::Blame;
 
 /// The maximum number of servers that are remembered.

@@ -32,7 +32,6 @@ pub use latency::is_held_up;
 pub use protocol::batches::BatchChecker;
 pub use protocol::context::CheckedPdu;
 pub use request::unexplained::RETRIABLE_ERROR;
-pub(crate) use words::NO_RESPONSE_OUTCOME;
 pub use words::{change_subject, counted};
 
 use kraft_protocol::util::{ConnectionId, Direction, PduId};

@@ -114,9 +114,6 @@ pub(crate) fn a_client(client: ClientKey) -> Sentence {
     }
 }
 
-/// The [outcome](crate::Failure::outcome) of a connection whose server is silent.
-pub(crate) const NO_RESPONSE_OUTCOME: &str = "no response";
-
 /// Describes the brokers that advertise the same address. Returns `None` if there are none.
 pub(super) fn describe_shared_address(brokers: &BrokerList) -> Option<Sentence> {
     let (address, ids) = brokers.shared_address.as_ref()?;

@@ -15,7 +15,8 @@ use super::step::{Ending, FailedStep, Step};
 use super::waiting::{awaits_ack_since, given_up, is_response_under_way, request_of_client, why_late};
 use crate::checks::context::{Context, EventContext};
 use crate::checks::wait::{Wait, is_timed};
-use crate::checks::words::{NO_RESPONSE_OUTCOME, SEE_BREAKDOWN, sender, the_client};
+use crate::checks::words::{SEE_BREAKDOWN, sender, the_client};
+use crate::episode::NO_RESPONSE_OUTCOME;
 use crate::{
     Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder,
     Rule, any_of, api_name, rules, say, seconds,

@@ -15,7 +15,8 @@ use crate::checks::context::is_like_node;
 use crate::checks::endpoint::step::CANNOT_CONNECT;
 use crate::checks::endpoint::unidentified::NAME_UNRESOLVED;
 use crate::checks::storage::restore_or_format;
-use crate::checks::words::{NO_RESPONSE_OUTCOME, listed};
+use crate::checks::words::listed;
+use crate::episode::NO_RESPONSE_OUTCOME;
 use crate::{
     Argument, Certainty, Component, Engine, Episode, Extent, Failure, FailureSink, Finalizer, Finding, JoinStep,
     LIKELY, Persistence, Recorder, Rule, Sentence, rules, say,

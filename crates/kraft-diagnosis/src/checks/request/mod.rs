@@ -51,6 +51,7 @@ pub(super) fn on_message(context: &Context, timeout: Option<FindingId>, out: &mu
 /// Judges the errors by what their clients have done since, and adds the notes about clients.
 pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Finalizer) {
     sasl::at_end(state, out);
+    topics::explain_errors(&errors::REQUESTS_RETRIED, out);
     topics::at_end(out);
     irreversible::at_end(state, out);
     errors::at_end(state, successes, out);

@@ -8,9 +8,8 @@ use kraft_state::facts::{ResponseError, TopicPartition};
 use kraft_state::thresholds::{MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME};
 use kraft_state::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, State, UNKNOWN_TOPIC};
 
-use super::errors::REQUESTS_RETRIED;
 use crate::checks::context::Context;
-use crate::{Component, Engine, FailureSink, Finalizer, Finding, rules, say};
+use crate::{Component, Engine, FailureSink, Finalizer, Finding, Rule, rules, say};
 
 rules! {
     /// Fires when Metadata responses have reported UNKNOWN_TOPIC_OR_PARTITION for a topic over a sustained period. The
@@ -70,7 +69,6 @@ pub(super) fn is_internal(topic: Name, state: &State) -> bool {
 
 /// Ends the notes about topics that a later response to any client has shown to exist and to have leaders.
 pub(super) fn at_end(out: &mut Finalizer) {
-    explain_past_errors(out);
     out.resolve(&[&TOPIC_MISSING, &NO_PARTITION_LEADER], |episode, state| {
         let failing = |error: &i64| {
             state
@@ -85,13 +83,14 @@ pub(super) fn at_end(out: &mut Finalizer) {
     });
 }
 
-/// Names a missing topic as the cause of the errors that any client and API has got for it at that time.
-fn explain_past_errors(out: &mut Finalizer) {
+/// Names a missing topic as the cause of the errors that any client and API has got for it at that time. This must run
+/// before [`at_end`] ends the notes.
+pub(super) fn explain_errors(symptom: &Rule, out: &mut Finalizer) {
     let missing = missing_at_end(out.engine());
     if missing.is_empty() {
         return;
     }
-    out.revise(&[&REQUESTS_RETRIED], |episode, engine| {
+    out.revise(&[symptom], |episode, engine| {
         let attributes = episode.failure.attributes;
         let cause = attributes.target.and_then(|target| missing.get(&target.topic));
         if let (Some(UNKNOWN_TOPIC), Some(&cause)) = (attributes.error, cause) {
