@@ -11,7 +11,7 @@ readonly TRAINING=(captures/healthy/*.pcap captures/faults/{clients,slow}-*.pcap
 train_command() {
     local capture action
     for capture in "${TRAINING[@]}"; do
-        for action in report --json --verify records messages baseline; do
+        for action in report --json --no-verify records messages baseline; do
             "$1" "$action" "$capture" >/dev/null 2>"$scratch/output" || (($? == 3)) || die "$(<"$scratch/output")"
         done
     done

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 use kraft_analysis::{Analysis, AnalysisOptions, Pass};
+use kraft_diagnosis::checks::Verification;
 use kraft_net::Segment;
 use kraft_net::ports::Ports;
 use kraft_protocol::bytes::{DecodeStop, StopReason};
@@ -54,6 +55,11 @@ unsafe extern "C" fn kraft_file_opened(
         (true, false) => Reassembly::InOrder,
         (true, true) => Reassembly::AnyOrder,
     };
+    let verification = if verifies_all_records != 0 {
+        Verification::Records
+    } else {
+        Verification::Checksums
+    };
     with_plugin(|plugin| {
         let mut ports = Ports::default();
         // SAFETY: as the caller promises.
@@ -65,7 +71,7 @@ unsafe extern "C" fn kraft_file_opened(
             ports,
             topic_names: topic_names.unwrap_or_default(),
             session_timeout: Some(TimeDelta::from_millis(session_timeout_ms.into())),
-            verifies_all_records: verifies_all_records != 0,
+            verification,
             reassembly,
             frontend: demand::frontend(),
             session_resets: demand::session_resets(),

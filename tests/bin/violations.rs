@@ -1,9 +1,7 @@
 //! Tests the exit status of the command for violations of the protocol.
 
-use kraft::Reader;
 use kraft_testing::scenes::protocol::{
-    assert_no_violation, assert_only_problem, batch_with_wrong_crc, batch_with_wrong_records, beyond_the_sample,
-    produce_request, report_of, valid_batch,
+    after_many_records, batch_with_wrong_crc, batch_with_wrong_records, produce_request, valid_batch,
 };
 
 use crate::harness::command::run_with_input;
@@ -32,14 +30,16 @@ fn decode_fails_for_what_kafka_rejects() {
 }
 
 #[test]
-fn records_beyond_the_sample_are_only_checked_on_request() {
-    let capture = beyond_the_sample(0, batch_with_wrong_records()).finish();
-    assert_no_violation(&report_of(&capture), "beyond the sample");
-
-    let verified = Reader::new().stream("capture", &capture[..]).verify().report();
-    let verified = verified.expect("the capture should be readable");
-    assert_only_problem(&verified, "invalid_batch_produced", "offset delta");
-
-    assert_eq!(run_with_input(&["--check", "-"], &capture).status, 0);
-    assert_eq!(run_with_input(&["--check", "--verify", "-"], &capture).status, 1);
+fn records_are_checked_unless_the_last_option_says_otherwise() {
+    let capture = after_many_records(batch_with_wrong_records()).finish();
+    for (options, status) in [
+        (&[][..], 1),
+        (&["--verify"], 1),
+        (&["--no-verify"], 0),
+        (&["--verify", "--no-verify"], 0),
+        (&["--no-verify", "--verify"], 1),
+    ] {
+        let arguments = [&["--check", "-"], options].concat();
+        assert_eq!(run_with_input(&arguments, &capture).status, status, "{options:?}");
+    }
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use kraft_testing::corpus::in_parallel;
 use kraft_testing::frames::frames_in;
 use kraft_testing::scenes::protocol::{
-    ACCEPTED, MISTAKES, PASSWORD, USERS, bare_token_capture, batch_with_wrong_records, beyond_the_sample, path_of,
+    ACCEPTED, MISTAKES, PASSWORD, USERS, after_many_records, bare_token_capture, batch_with_wrong_records, path_of,
     with_snap_length,
 };
 use serde_json::Value;
@@ -66,13 +66,13 @@ fn tshark_reports_the_same_violations_as_the_library() {
 
 #[test]
 #[ignore = "slow"]
-fn the_preference_checks_the_records_beyond_the_sample() {
-    let capture = beyond_the_sample(0, batch_with_wrong_records()).finish();
-    let file = tshark().write("beyond-the-sample.pcap", &capture);
-    assert_eq!(report(&file, &[])["problems"], Value::Array(Vec::new()));
-    let verified = report(&file, &["-o", "kraft.verify:TRUE"]);
-    assert_eq!(verified["problems"][0]["rule"], "invalid_batch_produced");
-    assert!(has_frame(&file, "kraft.expert.invalid_batch"), "the tree has no sample");
+fn the_report_checks_all_records_unless_the_preference_is_off() {
+    let capture = after_many_records(batch_with_wrong_records()).finish();
+    let file = tshark().write("late-invalid-batch.pcap", &capture);
+    assert_eq!(report(&file, &[])["problems"][0]["rule"], "invalid_batch_produced");
+    let unverified = report(&file, &["-o", "kraft.verify:FALSE"]);
+    assert_eq!(unverified["problems"], Value::Array(Vec::new()));
+    assert!(has_frame(&file, "kraft.expert.invalid_batch"));
 }
 
 #[test]

@@ -81,7 +81,7 @@ impl Analysis {
             ..Analysis::default()
         };
         analysis.set_scope(options.scope);
-        analysis.batches.checks_all_records = options.verifies_all_records;
+        analysis.batches.verification = options.verification;
         analysis.state.cluster.assumed_timeout = options.session_timeout;
         analysis.state.names.listed_topics = options.topic_names;
         let capture = &mut analysis.state.capture;

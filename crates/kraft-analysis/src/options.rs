@@ -1,6 +1,7 @@
 //! What a host can configure.
 
 use kraft_diagnosis::AnalysisDepth;
+use kraft_diagnosis::checks::Verification;
 use kraft_net::ports::Ports;
 use kraft_protocol::util::{TimeDelta, TopicList};
 use kraft_state::{Frontend, Reassembly};
@@ -14,8 +15,8 @@ pub struct AnalysisOptions {
     pub topic_names: TopicList,
     /// The user's `broker.session.timeout.ms`. If it is `None`, Kafka's default is assumed.
     pub session_timeout: Option<TimeDelta>,
-    /// Whether a report checks the records of all batches, and not only of a sample.
-    pub verifies_all_records: bool,
+    /// How far a report checks record batches.
+    pub verification: Verification,
     /// How the host reassembles messages from TCP segments.
     pub reassembly: Reassembly,
     /// Whether departed clients and empty groups are evicted. The plugin keeps them, because a later pass reads them.

@@ -5,11 +5,9 @@ use kraft_diagnosis::checks::{BatchChecker, CheckedPdu};
 use kraft_diagnosis::{Engine, Finding, PeerReaction};
 use kraft_net::PduKind;
 use kraft_protocol::bytes::StructView;
-use kraft_protocol::decode::records::{BatchOrigin, RecordSample};
-use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
+use kraft_protocol::decode::records::BatchOrigin;
 use kraft_protocol::util::Direction;
 use kraft_protocol::views::Body;
-use kraft_state::facts::PartitionEntry;
 use kraft_state::pdu::{DecodedPdu, first_fatal_fault};
 use kraft_state::{PendingRequest, RequestedPartitions, State};
 
@@ -138,23 +136,15 @@ pub(crate) fn check_batches(
     let Some(message) = complete_body(decoded).map(|view| view.message()) else {
         return false;
     };
-    if message == PRODUCE_RESPONSE.id {
-        // The next batches may have the mistake that the error is about.
-        if decoded.partitions.iter().any(PartitionEntry::has_error) {
-            decoded.record_sample(RecordSample::FIRST_BATCHES, state);
-        }
-        return false;
-    }
 
     let origin = BatchOrigin::of(message, decoded.dissection.body_version);
-    let mut sample = state.connection(decoded.pdu.connection).validation.sample;
     checker.begin_message(decoded.pdu.captured.len());
     for partition in decoded.partitions {
         if partition.batches().is_empty() {
             continue;
         }
         let checked = context(decoded, state);
-        let verdict = checker.check(&checked, origin, partition, &mut sample);
+        let verdict = checker.check(&checked, origin, partition);
         match verdict.violation {
             Some(violation) if checked.connection.transport.gaps.is_in_step() => {
                 pending
@@ -171,7 +161,6 @@ pub(crate) fn check_batches(
             decoded.record_dropped_batch(partition, pending, state);
         }
     }
-    decoded.record_sample(sample, state);
     checker.has_skipped_records()
 }
 

@@ -55,6 +55,9 @@ pub(crate) fn with_options<'a>(mut reader: Reader<'a>, options: &AnalysisOptions
     if options.verify {
         reader = reader.verify();
     }
+    if options.no_verify {
+        reader = reader.no_verify();
+    }
     for &port in &options.port {
         reader = reader.port(port);
     }

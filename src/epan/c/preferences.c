@@ -6,6 +6,7 @@
 kraft_preferences kraft_prefs = {
     .desegment = TRUE,
     .analyzes = TRUE,
+    .verifies_all_records = TRUE,
     .max_message_size = 100 * 1024 * 1024,
     .session_timeout_ms = 9000,
     .schema_folder = "",
@@ -40,8 +41,8 @@ kraft_register_preferences(void)
         "sends no heartbeat for that long. If the metadata log in the capture shows another timeout, that one is used.",
         10, &kraft_prefs.session_timeout_ms);
     prefs_register_bool_preference(module, "verify", "Check the records of every batch for the report",
-        "Turn this on to make the report decompress and check all records. Otherwise, it checks the checksum of every batch, but the "
-        "records only in the first 256 KiB of each connection, and again after a producer gets an error.",
+        "The report decompresses and checks all records. Turn this off to get it faster: it then checks only the header and the "
+        "checksum of each batch.",
         &kraft_prefs.verifies_all_records);
     prefs_register_directory_preference(module, "schemas", "Folder with Avro and Protobuf schemas",
         "Keys and values with the prefix of a Schema Registry are decoded with the file ID.avsc or ID.proto in this folder, "

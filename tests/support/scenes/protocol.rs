@@ -207,13 +207,12 @@ pub fn batch_with_wrong_records() -> Vec<u8> {
     batch_of(0, &[record(0, b"one"), record(0, b"two")])
 }
 
-/// A producer that sends more than the sample, gets `error` for one more valid batch, and then sends `last_batch`.
-pub fn beyond_the_sample(error: i16, last_batch: Vec<u8>) -> Conversation {
+/// A producer that sends 300 kB of valid records, and then `last_batch`.
+pub fn after_many_records(last_batch: Vec<u8>) -> Conversation {
     let mut conversation = Conversation::new();
-    for id in 0..9 {
+    for id in 0..10 {
         conversation.produce(id, batch_of(0, &[record(0, &[id as u8; 30_000])]), 0);
     }
-    conversation.produce(9, valid_batch(9), error);
     conversation.produce(10, last_batch, 0);
     conversation
 }

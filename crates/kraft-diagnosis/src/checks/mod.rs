@@ -29,7 +29,7 @@ pub use endpoint::addresses::on_name_resolved;
 pub use endpoint::unanswered::outstanding_request;
 pub use endpoint::unidentified::{PORT_ASSUMED, UNKNOWN_TLS};
 pub use latency::is_held_up;
-pub use protocol::batches::BatchChecker;
+pub use protocol::batches::{BatchChecker, Verification};
 pub use protocol::context::CheckedPdu;
 pub use request::unexplained::RETRIABLE_ERROR;
 pub use words::{change_subject, counted};

@@ -8,7 +8,7 @@ use super::context::{ChunkStart, DecodeContext, RecordsWanted, Stopped};
 use super::coordinator::CoordinatorDecoder;
 use super::nested::NestedMessage;
 use super::plan::{DecodeStep, Encoding, LengthEncoding, plan};
-use super::records::{BatchDecoder, BatchOrigin, RecordOffsets, RecordSample, recognize_topic};
+use super::records::{BatchDecoder, BatchOrigin, RecordOffsets, recognize_topic};
 use super::{connect, secrets};
 use crate::bytes::{
     BatchPart, ByteReader, Fault, FieldId, FieldValue, HasReader, IncompleteValue, StopReason, Tape, is_sound,
@@ -87,12 +87,13 @@ pub fn decode_with_context(
 }
 
 /// Checks the content of a `records` field, and returns its first fault for which Kafka or a consumer rejects it.
-/// `tape` is scratch space, and has the budget of the message.
-pub fn check_batches(batches: &[u8], origin: BatchOrigin, sample: &mut RecordSample, tape: &mut Tape) -> Option<Fault> {
+/// `tape` is scratch space, and has the budget of the message. With `skips_records`, only headers and checksums count.
+pub fn check_batches(batches: &[u8], origin: BatchOrigin, skips_records: bool, tape: &mut Tape) -> Option<Fault> {
     let reader = ByteReader::from_slice(batches);
     let mut decoder = BatchDecoder::new(reader, tape, RecordsWanted::Faults, false, decode_with_context);
     decoder.origin = origin;
-    decoder.find_rejected_fault(sample)
+    decoder.skips_records = skips_records;
+    decoder.find_rejected_fault()
 }
 
 /// The length of a string or bytes, or the count of an array.

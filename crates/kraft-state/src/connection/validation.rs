@@ -1,10 +1,9 @@
 //! The violations of the protocol on a connection.
 
-use kraft_protocol::decode::records::RecordSample;
 use kraft_protocol::util::{Direction, FindingId, PduId, Timestamp};
 
 /// The state that the protocol checks need from one message to the next.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Validation {
     /// The violation of the protocol that the connection has not recovered from.
     pub last_violation: Option<LastViolation>,
@@ -13,19 +12,6 @@ pub struct Validation {
     pub fatal_violation: Option<FindingId>,
     /// Whether throttle times count although their response has trailing bytes.
     pub(crate) throttle_doubt: ThrottleDoubt,
-    /// The batches whose records are still to be checked. An error of a producer starts the sample again.
-    pub sample: RecordSample,
-}
-
-impl Default for Validation {
-    fn default() -> Validation {
-        Validation {
-            last_violation: None,
-            fatal_violation: None,
-            throttle_doubt: ThrottleDoubt::Unconfirmed,
-            sample: RecordSample::FIRST_BATCHES,
-        }
-    }
 }
 
 /// A violation of the protocol after which the connection has not worked again.

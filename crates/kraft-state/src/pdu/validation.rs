@@ -1,7 +1,6 @@
 //! Records whether a connection is still read correctly, and the results of the protocol checks.
 
 use kraft_protocol::bytes::Fault;
-use kraft_protocol::decode::records::RecordSample;
 use kraft_protocol::util::FindingId;
 
 use super::{DecodedPdu, first_fatal_fault};
@@ -69,10 +68,5 @@ impl DecodedPdu<'_> {
         state.connection_mut(self.pdu.connection).validation.fatal_violation = pending.violation;
         let offset = partition.view.range().at;
         state.capture.pdus.add_dropped_partition(self.new_pdu.id, offset);
-    }
-
-    /// Records which of the next batches on the connection get their records checked.
-    pub fn record_sample(&self, sample: RecordSample, state: &mut State) {
-        state.connection_mut(self.pdu.connection).validation.sample = sample;
     }
 }

@@ -5,7 +5,7 @@
 
 use kraft_protocol::bytes::{BatchDefect, Fault, Tape};
 use kraft_protocol::decode::check_batches;
-use kraft_protocol::decode::records::{BatchHeader, BatchOrigin, RecordSample, batch_headers};
+use kraft_protocol::decode::records::{BatchHeader, BatchOrigin, batch_headers};
 use kraft_protocol::schema::error_codes::code;
 use kraft_state::facts::PartitionEntry;
 
@@ -16,24 +16,35 @@ use crate::{Argument, Finding, Sentence, rules, say};
 
 rules! {
     /// Fires when a record batch in a Produce request is malformed or breaks Kafka's rules for producers, for example
-    /// with a wrong CRC, undecodable compression, wrong offset deltas or a second batch for one partition. By default,
-    /// the records inside batches are only sampled.
+    /// with a wrong CRC, undecodable compression, wrong offset deltas or a second batch for one partition.
     problem PRODUCED = "invalid_batch_produced", "Producer sends an invalid record batch",
         violation(RespondsWith(&[INVALID_RECORD, CORRUPT_MESSAGE, SERVER_ERROR, UNSUPPORTED_CODEC]));
     /// Fires when a fetched record batch is invalid, for example because of a wrong CRC, undecodable compression,
-    /// malformed records or offsets that overlap the previous batch. By default, the records inside batches are only
-    /// sampled.
+    /// malformed records or offsets that overlap the previous batch.
     problem FETCHED = "invalid_batch_fetched", "Server sends an invalid record batch", violation(Stalls);
 }
 
 const CORRUPT_MESSAGE: i64 = code("CORRUPT_MESSAGE");
 const UNSUPPORTED_CODEC: i64 = code("UNSUPPORTED_COMPRESSION_TYPE");
 
+/// How far a report checks record batches.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Verification {
+    /// Only the header and the checksum of each batch.
+    Checksums,
+    /// Also its records, as far as the budget of the message goes. The padding that load tests send exceeds that budget,
+    /// which must not make them fail.
+    #[default]
+    Records,
+    /// Like `Records`, but a message that exceeds its budget makes the report incomplete.
+    AllRecords,
+}
+
 /// The settings and the scratch space for checking batches.
 #[derive(Debug, Default)]
 pub struct BatchChecker {
-    /// Whether the records of all batches are checked, and not only a sample.
-    pub checks_all_records: bool,
+    /// How far batches are checked.
+    pub verification: Verification,
     tape: Tape,
 }
 
@@ -54,23 +65,13 @@ impl BatchChecker {
 
     /// Whether all records of the current message should have been checked, but some exceed its budget.
     pub fn has_skipped_records(&self) -> bool {
-        self.checks_all_records && self.tape.is_limited()
+        self.verification == Verification::AllRecords && self.tape.is_limited()
     }
 
-    /// Checks the batches of a partition. Their records are only checked if they are in the `sample`, or if all are.
-    pub fn check(
-        &mut self,
-        pdu: &CheckedPdu,
-        origin: BatchOrigin,
-        partition: &PartitionEntry,
-        sample: &mut RecordSample,
-    ) -> BatchVerdict {
-        let sample = if self.checks_all_records {
-            &mut RecordSample::All
-        } else {
-            sample
-        };
-        let fault = check_batches(partition.batches(), origin, sample, &mut self.tape);
+    /// Checks the batches of a partition.
+    pub fn check(&mut self, pdu: &CheckedPdu, origin: BatchOrigin, partition: &PartitionEntry) -> BatchVerdict {
+        let skips_records = self.verification == Verification::Checksums;
+        let fault = check_batches(partition.batches(), origin, skips_records, &mut self.tape);
         let mut verdict = BatchVerdict::default();
         let (Some(fault), Some(target)) = (fault, fault.and_then(|_| partition.target(&pdu.state.names))) else {
             return verdict;

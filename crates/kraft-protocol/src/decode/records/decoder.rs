@@ -44,7 +44,7 @@ pub(crate) struct BatchDecoder<'t, 'a> {
     /// The source of the offsets of the records.
     pub(crate) offsets: RecordOffsets,
     /// Whether only the header and the checksum of a batch are decoded.
-    pub(super) skips_records: bool,
+    pub(crate) skips_records: bool,
     /// Whether the current batch is cut off, so that its compressed data cannot be complete.
     pub(super) is_cut: bool,
     /// The offset after the previous batch of magic 2.

@@ -26,7 +26,6 @@ mod record;
 mod tally;
 
 pub(crate) use self::batch::CHECKSUM_UNVERIFIED;
-pub use self::check::RecordSample;
 pub use self::control::CONTROL_VALUES;
 pub(super) use self::coordinator::recognize_topic;
 pub use self::count::{ALL_OFFSETS, count_records, wanted_offsets};

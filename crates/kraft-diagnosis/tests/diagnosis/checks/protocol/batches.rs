@@ -5,29 +5,36 @@ use std::time::Duration;
 use kraft_capture::Reader;
 use kraft_diagnosis::ComponentKind;
 use kraft_protocol::bytes::Severity;
-use kraft_report::{Entry, NotReadReason, Report};
+use kraft_report::{Entry, NotReadReason, Report, Verdict};
 use kraft_testing::batches::{batch_with_payload, record};
 use kraft_testing::bombs::{Framing, log_batch};
 use kraft_testing::capture_writer::End;
 use kraft_testing::scenes::protocol::{
-    Conversation, assert_only_problem, batch_with_wrong_crc, batch_with_wrong_records, beyond_the_sample, diagnostics,
+    Conversation, after_many_records, assert_only_problem, batch_with_wrong_crc, batch_with_wrong_records, diagnostics,
     produce_request, request, response, valid_batch,
 };
 use kraft_testing::wire::{from_hex, with_size_prefix};
 use kraft_testing::worst_cases::TrafficWriter;
 
-const NOT_LEADER_OR_FOLLOWER: i16 = 6;
-
 #[test]
-fn the_sample_starts_again_after_an_error() {
-    let report = beyond_the_sample(NOT_LEADER_OR_FOLLOWER, batch_with_wrong_records()).report();
+fn the_records_of_a_late_batch_are_checked() {
+    let report = after_many_records(batch_with_wrong_records()).report();
     assert_only_problem(&report, "invalid_batch_produced", "offset delta");
 }
 
 #[test]
-fn the_checksum_is_also_checked_beyond_the_sample() {
-    let report = beyond_the_sample(0, batch_with_wrong_crc()).report();
-    assert_only_problem(&report, "invalid_batch_produced", "checksum");
+fn without_verification_the_checksum_is_checked_but_not_the_records() {
+    let report_with = |batch| {
+        let capture = std::io::Cursor::new(after_many_records(batch).finish());
+        let reader = Reader::new().stream("", capture).no_verify();
+        reader.report().expect("it is a capture")
+    };
+    assert_only_problem(
+        &report_with(batch_with_wrong_crc()),
+        "invalid_batch_produced",
+        "checksum",
+    );
+    assert_eq!(report_with(batch_with_wrong_records()).verdict, Verdict::Ok);
 }
 
 #[test]
@@ -81,7 +88,7 @@ fn the_first_batch_is_checked_however_well_it_is_compressed() {
 }
 
 #[test]
-fn verify_reads_all_of_a_large_response_of_logs_and_the_sample_skips_the_rest_silently() {
+fn the_last_batch_of_a_large_response_of_logs_is_checked() {
     const COUNT: i32 = 5000;
     const BATCHES: i64 = 90;
     let at = |number| 1_000_000 + number * i64::from(COUNT);
@@ -90,13 +97,10 @@ fn verify_reads_all_of_a_large_response_of_logs_and_the_sample_skips_the_rest_si
         .collect();
     records.extend(log_batch(at(BATCHES), COUNT, COUNT + 1));
 
-    let verified = report_of_fetch(1, &records, |reader| reader.verify());
-    assert!(
-        has_invalid_batch(&verified) && verified.not_read.is_empty(),
-        "{verified}"
-    );
-    let sampled = report_of_fetch(1, &records, |reader| reader);
-    assert!(!has_invalid_batch(&sampled) && sampled.not_read.is_empty(), "{sampled}");
+    for configure in [|reader| reader, Reader::verify] as [fn(Reader<'static>) -> Reader<'static>; 2] {
+        let report = report_of_fetch(1, &records, configure);
+        assert!(has_invalid_batch(&report) && report.not_read.is_empty(), "{report}");
+    }
 }
 
 #[test]
@@ -137,7 +141,7 @@ fn fetch_response(id: i32, batches: &[u8]) -> Vec<u8> {
 }
 
 /// The report of one Fetch response with these batches for each partition.
-fn report_of_fetch(partitions: usize, records: &[u8], configure: fn(Reader) -> Reader) -> Report {
+fn report_of_fetch(partitions: usize, records: &[u8], configure: fn(Reader<'static>) -> Reader<'static>) -> Report {
     let capture = TrafficWriter::capture(|traffic| traffic.consume("logs", partitions, records));
     let reader = configure(Reader::new().stream("", std::io::Cursor::new(capture)));
     reader.report().expect("it is a capture")
