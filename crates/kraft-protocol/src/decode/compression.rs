@@ -3,19 +3,21 @@
 //! [`decompress`] clears the output buffer and fills it. Even if it fails, the buffer contains the output so far: every
 //! byte with gzip, whole blocks with the other codecs.
 //!
+//! A framing is accepted if Kafka's classes read it, even where the specification of the codec says otherwise.
+//! `captures/kafka/framings-4.4.tsv` has their verdicts.
+//!
 //! The input is not trusted. Declared sizes do not determine how much memory is allocated, and the output never exceeds
 //! the [`WorkBudget`]. The number of compressed parts is also limited, because even empty ones take time.
 
 use std::cell::RefCell;
-use std::collections::VecDeque;
-use std::io::{ErrorKind, Read};
 
-use flate2::bufread::GzDecoder;
+use flate2::{Decompress, FlushDecompress, Status};
 use lz4_flex::block::DecompressError as Lz4Error;
 use twox_hash::XxHash32;
 use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode;
 use zstd::zstd_safe::{DCtx, DParameter, InBuffer, OutBuffer, ResetDirective};
 
+use super::crc;
 use crate::bytes::WorkBudget;
 
 /// A compression codec. The attributes of a batch contain its number.
@@ -149,39 +151,73 @@ impl BoundedOutput<'_> {
         }
         Ok(())
     }
+}
 
-    /// Appends all output of `decoder`.
-    fn copy_from(&mut self, decoder: &mut impl Read) -> Result<(), DecompressOutcome> {
-        let mut chunk = [0; 8192];
-        loop {
-            match decoder.read(&mut chunk) {
-                Ok(0) => return Ok(()),
-                Ok(len) => self.push(&chunk[..len])?,
-                Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                Err(_) => return Err(DecompressOutcome::Corrupt),
-            }
+fn decompress_gzip(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
+    let mut body = skip_gzip_header(input).ok_or(DecompressOutcome::Corrupt)?;
+    loop {
+        output.spend_parts(1)?;
+        let start = output.bytes.len();
+        let trailer = inflate(body, output)?;
+        let content = &output.bytes[start..];
+        if u32_le(trailer, 0)? != crc::ieee(content) || u32_le(trailer, 4)? != content.len() as u32 {
+            return Err(DecompressOutcome::Corrupt);
+        }
+        // Java's `GZIPInputStream` ignores the bytes after a member, unless they begin with a valid header.
+        match skip_gzip_header(&trailer[8..]) {
+            Some(next_body) => body = next_body,
+            None => return Ok(()),
         }
     }
 }
 
-fn decompress_gzip(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
-    const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
+/// The bytes after the header of a gzip member (RFC 1952, section 2.3), or `None` if that header is invalid. Unlike
+/// zlib, Java ignores the reserved flags.
+fn skip_gzip_header(member: &[u8]) -> Option<&[u8]> {
+    const MAGIC_AND_DEFLATE: [u8; 3] = [0x1f, 0x8b, 8];
+    const HEADER_CHECKSUM: u8 = 1 << 1;
+    const EXTRA_FIELD: u8 = 1 << 2;
+    const NAME: u8 = 1 << 3;
+    const COMMENT: u8 = 1 << 4;
 
+    let (&[flags, ..], mut rest) = member.strip_prefix(&MAGIC_AND_DEFLATE)?.split_first_chunk::<7>()?;
+    if flags & EXTRA_FIELD != 0 {
+        let (length, field) = rest.split_first_chunk()?;
+        rest = field.get(usize::from(u16::from_le_bytes(*length))..)?;
+    }
+    for text in [NAME, COMMENT] {
+        if flags & text != 0 {
+            let end = rest.iter().position(|byte| *byte == 0)?;
+            rest = &rest[end + 1..];
+        }
+    }
+    if flags & HEADER_CHECKSUM != 0 {
+        let checksum = crc::ieee(&member[..member.len() - rest.len()]) as u16;
+        rest = rest.strip_prefix(&checksum.to_le_bytes())?;
+    }
+    Some(rest)
+}
+
+/// Decompresses the deflate stream at the start of `input`, and returns the bytes after it.
+fn inflate<'a>(input: &'a [u8], output: &mut BoundedOutput) -> Result<&'a [u8], DecompressOutcome> {
     thread_local! {
         /// zlib-rs allocates aligned memory, which glibc before 2.38 rarely reuses. A decoder for each batch takes gigabytes.
-        static DECODER: RefCell<GzDecoder<VecDeque<u8>>> = RefCell::new(GzDecoder::new(VecDeque::new()));
+        static DECODER: RefCell<Decompress> = RefCell::new(Decompress::new(false));
     }
 
-    let mut rest = VecDeque::from(input.to_vec());
     DECODER.with_borrow_mut(|decoder| {
+        decoder.reset(false);
+        let mut chunk = [0; 8192];
         loop {
-            output.spend_parts(1)?;
-            decoder.reset(rest);
-            output.copy_from(decoder)?;
-            rest = std::mem::take(decoder.get_mut());
-            // Java's `GZIPInputStream` ignores other bytes after a member.
-            if !rest.make_contiguous().starts_with(&GZIP_MAGIC) {
-                return Ok(());
+            let read = decoder.total_in() as usize;
+            let written = decoder.total_out();
+            let status = decoder.decompress(&input[read..], &mut chunk, FlushDecompress::None);
+            output.push(&chunk[..(decoder.total_out() - written) as usize])?;
+            match status {
+                Ok(Status::StreamEnd) => return Ok(&input[decoder.total_in() as usize..]),
+                Ok(_) if decoder.total_out() > written => {}
+                // There was room for output, so the input is invalid or has ended.
+                Ok(_) | Err(_) => return Err(DecompressOutcome::Corrupt),
             }
         }
     })
@@ -213,14 +249,31 @@ fn decompress_snappy(input: &[u8], output: &mut BoundedOutput) -> Result<(), Dec
         return Err(DecompressOutcome::Corrupt);
     }
 
-    let mut at = XERIAL_HEADER_LEN;
-    while at < input.len() {
-        let length = u32::from_be_bytes(four_bytes(input, at)?) as usize;
-        let block = input[at + 4..].get(..length).ok_or(DecompressOutcome::Corrupt)?;
+    // `SnappyInputStream` takes an incomplete length for the end.
+    let mut rest = &input[XERIAL_HEADER_LEN..];
+    while let Some((length, after_length)) = rest.split_first_chunk() {
+        if XERIAL_MAGIC.starts_with(length) {
+            rest = skip_further_xerial_header(rest)?;
+            continue;
+        }
+        let (block, after_block) = after_length
+            .split_at_checked(u32::from_be_bytes(*length) as usize)
+            .ok_or(DecompressOutcome::Corrupt)?;
         decompress_snappy_block(block, output)?;
-        at += 4 + length;
+        rest = after_block;
     }
     Ok(())
+}
+
+/// The bytes after a header between blocks, which comes from concatenating two streams. snappy-java only checks the
+/// version of such a header, and not that of the first one.
+fn skip_further_xerial_header(bytes: &[u8]) -> Result<&[u8], DecompressOutcome> {
+    let rest = bytes.get(XERIAL_HEADER_LEN..).ok_or(DecompressOutcome::Corrupt)?;
+    let version = i32::from_be_bytes(four_bytes(bytes, XERIAL_MAGIC.len())?);
+    if bytes.starts_with(XERIAL_MAGIC) && version < 1 {
+        return Err(DecompressOutcome::Corrupt);
+    }
+    Ok(rest)
 }
 
 /// Decompresses a raw snappy block.
@@ -266,8 +319,9 @@ struct Lz4Header {
 
 fn parse_lz4_header(input: &[u8], is_legacy: bool) -> Result<Lz4Header, DecompressOutcome> {
     const MAGIC: u32 = 0x184D_2204;
-    // The bits of the FLG byte.
-    const DICTIONARY_ID: u8 = 1 << 0;
+    const RESERVED_IN_DESCRIPTOR: u8 = 0b1000_1111;
+    // The bits of the FLG byte. Kafka knows no dictionaries, so their bit counts as reserved.
+    const RESERVED: u8 = 0b11;
     const CONTENT_CHECKSUM: u8 = 1 << 2;
     const CONTENT_SIZE: u8 = 1 << 3;
     const BLOCK_CHECKSUMS: u8 = 1 << 4;
@@ -281,7 +335,8 @@ fn parse_lz4_header(input: &[u8], is_legacy: bool) -> Result<Lz4Header, Decompre
     };
     let version = flags >> 6;
     let size_code = block_descriptor >> 4;
-    if version != 1 || flags & DICTIONARY_ID != 0 || size_code < 4 {
+    let has_reserved_bit = flags & RESERVED != 0 || block_descriptor & RESERVED_IN_DESCRIPTOR != 0;
+    if version != 1 || has_reserved_bit || size_code < 4 {
         return Err(DecompressOutcome::Corrupt);
     }
 
@@ -295,7 +350,7 @@ fn parse_lz4_header(input: &[u8], is_legacy: bool) -> Result<Lz4Header, Decompre
         are_blocks_linked: flags & INDEPENDENT_BLOCKS == 0,
         has_block_checksums: flags & BLOCK_CHECKSUMS != 0,
         has_content_checksum: flags & CONTENT_CHECKSUM != 0,
-        max_block_size: 1 << (8 + 2 * (size_code & 7)),
+        max_block_size: 1 << (8 + 2 * size_code),
         len: checksum_at + 1,
     })
 }
@@ -306,17 +361,17 @@ pub(crate) fn has_linked_lz4_blocks(input: &[u8]) -> bool {
 }
 
 fn decompress_lz4(input: &[u8], is_legacy: bool, output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
-    const END_MARK: u32 = 0;
     const UNCOMPRESSED_BIT: u32 = 1 << 31;
 
     let header = parse_lz4_header(input, is_legacy)?;
     let mut at = header.len;
     loop {
         let block_header = u32_le(input, at)?;
-        if block_header == END_MARK {
+        let length = (block_header & !UNCOMPRESSED_BIT) as usize;
+        let is_end_mark = length == 0;
+        if is_end_mark {
             break;
         }
-        let length = (block_header & !UNCOMPRESSED_BIT) as usize;
         if length > header.max_block_size {
             return Err(DecompressOutcome::Corrupt);
         }
@@ -330,10 +385,15 @@ fn decompress_lz4(input: &[u8], is_legacy: bool, output: &mut BoundedOutput) -> 
             end += 4;
         }
 
+        let len_before = output.bytes.len();
         if block_header & UNCOMPRESSED_BIT != 0 {
             output.push(block)?;
         } else {
             decompress_lz4_block(block, &header, output)?;
+        }
+        // Kafka's `ChunkedBytesStream` takes a read without any bytes for the end.
+        if output.bytes.len() == len_before {
+            return Ok(());
         }
         at = end;
     }
@@ -436,30 +496,53 @@ fn count_zstd_blocks(frame: &[u8]) -> usize {
 /// The magic number of a skippable zstd frame. Its lowest four bits can have any value.
 pub(crate) const SKIPPABLE_MAGIC: u32 = 0x184D_2A50;
 
-fn decompress_zstd(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
-    const MAGIC: u32 = 0xFD2F_B528;
-
-    if input.is_empty() {
-        return Err(DecompressOutcome::Corrupt);
-    }
-    let mut at = 0;
-    while at < input.len() {
-        let magic = u32_le(input, at)?;
-        if magic & !0xF == SKIPPABLE_MAGIC {
-            let length = u32_le(input, at + 4)? as usize;
-            let content = input[at + 8..].get(..length).ok_or(DecompressOutcome::Corrupt)?;
-            at += 8 + content.len();
-        } else if magic == MAGIC {
-            at = decompress_zstd_frame(input, at, output)?;
-        } else {
-            return Err(DecompressOutcome::Corrupt);
-        }
-    }
-    Ok(())
+/// Why a zstd frame was not read to its end.
+enum ZstdFrameError {
+    /// The input ends inside the frame.
+    Cut,
+    /// The frame is invalid, or exceeds a limit.
+    Failed(DecompressOutcome),
 }
 
-/// Decompresses the zstd frame at offset `at`, and returns the offset after it.
-fn decompress_zstd_frame(input: &[u8], at: usize, output: &mut BoundedOutput) -> Result<usize, DecompressOutcome> {
+impl From<DecompressOutcome> for ZstdFrameError {
+    fn from(outcome: DecompressOutcome) -> ZstdFrameError {
+        ZstdFrameError::Failed(outcome)
+    }
+}
+
+fn decompress_zstd(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
+    let mut at = 0;
+    loop {
+        match take_zstd_frame(&input[at..], output) {
+            Ok(frame_len) => at += frame_len,
+            // Once zstd-jni has finished a frame, it does not notice that the input ends inside another one.
+            Err(ZstdFrameError::Cut) if at > 0 => return Ok(()),
+            Err(ZstdFrameError::Cut) => return Err(DecompressOutcome::Corrupt),
+            Err(ZstdFrameError::Failed(outcome)) => return Err(outcome),
+        }
+    }
+}
+
+/// Decompresses or skips the zstd frame at the start of `bytes`, and returns its size.
+fn take_zstd_frame(bytes: &[u8], output: &mut BoundedOutput) -> Result<usize, ZstdFrameError> {
+    const MAGIC: [u8; 4] = [0x28, 0xB5, 0x2F, 0xFD];
+
+    if bytes.starts_with(&MAGIC) {
+        return decompress_zstd_frame(bytes, output);
+    }
+    if MAGIC.starts_with(bytes) {
+        return Err(ZstdFrameError::Cut);
+    }
+    if u32_le(bytes, 0)? & !0xF != SKIPPABLE_MAGIC {
+        return Err(DecompressOutcome::Corrupt.into());
+    }
+    let length = u32_le(bytes, 4).map_err(|_| ZstdFrameError::Cut)? as usize;
+    let content = bytes[8..].get(..length).ok_or(ZstdFrameError::Cut)?;
+    Ok(8 + content.len())
+}
+
+/// Decompresses the zstd frame at the start of `frame`, and returns its compressed size.
+fn decompress_zstd_frame(frame: &[u8], output: &mut BoundedOutput) -> Result<usize, ZstdFrameError> {
     /// The maximum output of a block (RFC 8878, section 3.1.1.2.4).
     const MAX_BLOCK_SIZE: usize = 128 << 10;
 
@@ -468,7 +551,6 @@ fn decompress_zstd_frame(input: &[u8], at: usize, output: &mut BoundedOutput) ->
         static DECODER: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
     }
 
-    let frame = &input[at..];
     let blocks = count_zstd_blocks(frame);
     output.spend_parts(1 + blocks)?;
     let max_frame_size = blocks.saturating_mul(MAX_BLOCK_SIZE);
@@ -484,16 +566,17 @@ fn decompress_zstd_frame(input: &[u8], at: usize, output: &mut BoundedOutput) ->
     output.unused_room += (start + capacity - end).saturating_sub(2 * MAX_BLOCK_SIZE);
 
     match result {
-        Ok(frame_len) => Ok(at + frame_len),
         // The frame declares or contains more than its blocks can hold.
-        Err(DecompressOutcome::LimitReached) if capacity == max_frame_size => Err(DecompressOutcome::Corrupt),
-        Err(outcome) => Err(outcome),
+        Err(ZstdFrameError::Failed(DecompressOutcome::LimitReached)) if capacity == max_frame_size => {
+            Err(DecompressOutcome::Corrupt.into())
+        }
+        result => result,
     }
 }
 
 /// Decompresses the frame at the start of `bytes` into `target`, and returns the compressed size of the frame.
 /// Fails with `LimitReached` if a block, or the content size in the header, does not fit into `target`.
-fn read_zstd_frame(bytes: &[u8], target: &mut OutBuffer<[u8]>, decoder: &mut DCtx) -> Result<usize, DecompressOutcome> {
+fn read_zstd_frame(bytes: &[u8], target: &mut OutBuffer<[u8]>, decoder: &mut DCtx) -> Result<usize, ZstdFrameError> {
     /// The library's functions return the negative of an error code.
     const TARGET_FULL: usize = (ZSTD_ErrorCode::ZSTD_error_dstSize_tooSmall as usize).wrapping_neg();
 
@@ -510,12 +593,12 @@ fn read_zstd_frame(bytes: &[u8], target: &mut OutBuffer<[u8]>, decoder: &mut DCt
     let mut at = 0;
     let mut wanted = 1;
     while wanted > 0 {
-        let part = bytes[at..].get(..wanted).ok_or(DecompressOutcome::Corrupt)?;
+        let part = bytes[at..].get(..wanted).ok_or(ZstdFrameError::Cut)?;
         let mut source = InBuffer::around(part);
         wanted = match decoder.decompress_stream(target, &mut source) {
             Ok(wanted) => wanted,
-            Err(TARGET_FULL) => return Err(DecompressOutcome::LimitReached),
-            Err(_) => return Err(DecompressOutcome::Corrupt),
+            Err(TARGET_FULL) => return Err(DecompressOutcome::LimitReached.into()),
+            Err(_) => return Err(DecompressOutcome::Corrupt.into()),
         };
         at += source.pos();
     }
@@ -638,7 +721,8 @@ mod tests {
             for end in 0..compressed.len() {
                 let outcome = decompress_a_mib(codec, &compressed[..end], false, &mut out);
                 assert!(plain.starts_with(&out), "{codec:?} {end}");
-                let between_blocks = codec == Codec::Snappy && end == XERIAL_HEADER_LEN;
+                let between_blocks =
+                    codec == Codec::Snappy && (XERIAL_HEADER_LEN..XERIAL_HEADER_LEN + 4).contains(&end);
                 assert_eq!(
                     outcome == DecompressOutcome::Corrupt,
                     !between_blocks,

@@ -51,7 +51,8 @@ impl BatchDecoder<'_, '_> {
                         bytes: decompressed_len,
                     });
                 }
-                DecompressOutcome::Corrupt if is_cut => {}
+                // The cut may be at a place where a framing can end.
+                DecompressOutcome::Corrupt | DecompressOutcome::Complete if is_cut => {}
                 DecompressOutcome::Corrupt => {
                     decoder.tape.add_fault(
                         fields::REST,

@@ -4,6 +4,7 @@ mod broker_logs;
 mod captures;
 mod coordinators;
 mod echoed_secrets;
+mod framings;
 mod hostile;
 mod hostile_batches;
 mod invariants;
