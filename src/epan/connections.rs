@@ -80,11 +80,14 @@ unsafe extern "C" fn kraft_on_icmp_message(packet: *const sys::kraft_ip_packet) 
 
 #[inline]
 fn track_segment(header: &TcpHeader, captured: &[u8], frame: FrameRef, plugin: &mut Plugin) -> sys::kraft_tcp_hint {
-    plugin.on_tcp_segment(header, frame);
+    let tracked = plugin.on_tcp_segment(header, frame);
     plugin.analysis.survey_segment(captured);
-    let ports = &plugin.analysis.state().capture.ports;
+    let state = plugin.analysis.state();
+    let ports = &state.capture.ports;
+    let restarts = header.is_syn && tracked.analysis.revokes_reset && state.may_be_kafka_server(header.source);
     sys::kraft_tcp_hint {
         may_open: (header.is_syn && ports.may_be_server_port(header.destination.port())).into(),
+        restarts: restarts.into(),
         resumes: 0,
         implied_port: plugin.analysis.implied_port().unwrap_or(0),
     }

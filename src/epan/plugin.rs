@@ -3,7 +3,7 @@
 use std::ptr;
 
 use kraft_analysis::{Analysis, Batch, Dissection, Pass, Pdu, QueuedInput, QueuedPayload};
-use kraft_net::{Segment, Side, TcpHeader};
+use kraft_net::{Segment, Side, TcpHeader, TrackedSegment};
 use kraft_protocol::bytes::{ExpertInfo, Tape};
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::decode::datum::DatumDecoder;
@@ -81,11 +81,12 @@ impl Plugin {
     }
 
     /// Records the header of a TCP segment of any protocol in the first pass.
-    pub(super) fn on_tcp_segment(&mut self, header: &TcpHeader, frame: FrameRef) {
+    pub(super) fn on_tcp_segment(&mut self, header: &TcpHeader, frame: FrameRef) -> TrackedSegment {
         let tracked = self.analysis.on_tcp_segment(header, frame);
         if self.has_later_passes {
             self.request_frames.on_tcp_segment(header, &tracked, &self.analysis);
         }
+        tracked
     }
 
     /// Records a segment in the first pass. Returns the result of [`Analysis::stray_bytes`].

@@ -39,6 +39,7 @@ mod protocol;
 mod record_offsets;
 mod records;
 pub(crate) mod report;
+mod resets;
 mod saved_packets;
 mod secrets;
 mod short_names;

@@ -1,13 +1,15 @@
 //! Splits bundled captures into frames, and writes frames to new files.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use pcap_file::DataLink;
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapReader, PcapWriter};
 
+use super::corpus::{list_folder, name};
 use super::files::in_repository;
+use super::recordings::read_capture;
 
 /// A frame: its time since the epoch, and its bytes.
 pub type Frame = (Duration, Vec<u8>);
@@ -18,6 +20,14 @@ pub const ETHERNET_HEADER_LEN: usize = 14;
 /// The frames of a pcap file [in the repository](in_repository), as Ethernet frames.
 pub fn frames(path: impl AsRef<Path>) -> Vec<Frame> {
     frames_in(&fs::read(in_repository(path)).expect("the capture should exist"))
+}
+
+/// The captures in a folder of `captures` that are pcap files once they are [decompressed](read_capture), sorted by name.
+pub fn pcap_files(folder: &str) -> Vec<PathBuf> {
+    let mut files = list_folder(&in_repository("captures").join(folder));
+    files.retain(|path| name(path).contains(".pcap") && PcapReader::new(&read_capture(path)[..]).is_ok());
+    files.sort();
+    files
 }
 
 /// The frames of a pcap file in memory, as Ethernet frames. Linux's cooked headers are replaced.

@@ -27,6 +27,7 @@ pub mod frames;
 pub mod fuzz;
 pub mod kafka_json;
 pub mod newer;
+pub mod openings;
 pub mod pages;
 pub mod produce;
 pub mod produce_v3;

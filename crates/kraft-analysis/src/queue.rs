@@ -140,7 +140,10 @@ impl Queue {
         let position = self.positions.get_mut(&key);
         let is_expected = position.is_some_and(|position| position.advance(header, sender));
         if !is_expected || header.source == header.destination {
-            if header.length > 0 {
+            // After a reset, the host has to begin a new conversation at the SYN-ACK. The first payload interrupts the queue
+            // a moment later anyway.
+            let is_syn_ack = header.is_syn && header.ack.is_some();
+            if header.length > 0 || is_syn_ack {
                 self.interrupt();
                 return false;
             }

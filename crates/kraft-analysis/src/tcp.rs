@@ -78,7 +78,8 @@ impl Analysis {
         };
         let state = &mut self.state;
         let stream = state.connections.streams.stream_mut(tracked.stream);
-        if stream.connection.is_some() || stream.is_surveyed || stream.is_copy() || tracked.duplicate.is_some() {
+        let is_new = tracked.duplicate.is_none() && !tracked.analysis.is_stale;
+        if stream.connection.is_some() || stream.is_surveyed || stream.is_copy() || !is_new {
             return;
         }
         if !self.engine.depth.tracks_state() {
@@ -278,7 +279,10 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
     }
     let connection = state.connection_mut(id);
     connection.copy.is_duplicate = is_duplicate;
-    if connection.is_copy() || segment.is_duplicate() {
+    if tracked.analysis.revokes_reset {
+        connection.transport.closing = None;
+    }
+    if connection.is_copy() || segment.is_duplicate() || tracked.analysis.is_stale {
         return;
     }
 

@@ -261,9 +261,9 @@ pub struct TrackedSegment {
 }
 
 impl TrackedSegment {
-    /// Whether all bytes of the payload were captured before on the same connection.
+    /// Whether all bytes of the payload were captured before on the same connection, or belong to an earlier one.
     pub fn is_repeated(&self) -> bool {
-        self.duplicate.is_some() || self.analysis.payload.kind == PayloadKind::Repeated
+        self.duplicate.is_some() || self.analysis.is_stale || self.analysis.payload.kind == PayloadKind::Repeated
     }
 }
 

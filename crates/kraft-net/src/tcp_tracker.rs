@@ -29,6 +29,10 @@ pub struct SeqAnalysis {
     /// Whether the segment has nothing new, and by its sender's clock was sent no later than an earlier segment. It may
     /// be a duplicate that was cut differently, or whose first copy has been forgotten.
     pub is_old: bool,
+    /// Whether the segment belongs to an earlier connection between the same ports, and so changes nothing.
+    pub is_stale: bool,
+    /// Whether the segment proves that the connection is open, although there was an RST between its ports.
+    pub revokes_reset: bool,
 }
 
 impl SeqAnalysis {
@@ -53,6 +57,10 @@ struct SideState {
     newest_tsval: Option<u32>,
     /// The largest unscaled receive window that the side has advertised.
     max_window: u16,
+    /// Whether the side has acknowledged anything, other than in an RST.
+    has_acknowledged: bool,
+    /// The sequence number of the first new data that the side has sent since the last RST of the connection.
+    data_after_reset: Option<u32>,
 }
 
 /// The state of one TCP connection. Arrays are indexed by the sending [`Side`].
@@ -77,6 +85,10 @@ pub struct TcpTracker {
     peer_responds: bool,
     /// Whether an ICMP error has quoted the SYN.
     has_icmp_error: bool,
+    /// Whether the handshake has met an earlier connection between the same ports.
+    has_stale_segment: bool,
+    /// Whether the client has reset that connection since its last SYN.
+    has_reset_earlier: bool,
     /// Whether a segment has had nothing but an acknowledgment.
     pub has_empty_ack: bool,
     /// Whether data has waited for its first captured acknowledgment for longer than TCP may delay one.
@@ -84,10 +96,18 @@ pub struct TcpTracker {
 }
 
 impl TcpTracker {
-    /// Whether a segment is the SYN of a new connection between the same ports.
+    /// Whether a segment is the first one that is captured of a new connection between the same ports: its SYN, or else its
+    /// SYN-ACK.
     pub(super) fn is_reopened_by(&self, header: &TcpHeader, sender: Side) -> bool {
-        let is_syn = header.is_syn && header.ack.is_none();
-        is_syn && self.sides[sender as usize].initial_seq != Some(header.seq)
+        if !header.is_syn {
+            return false;
+        }
+        let Some(ack) = header.ack else {
+            return self.sides[sender as usize].initial_seq != Some(header.seq);
+        };
+        let client = sender.other() as usize;
+        let is_repeated = self.sides[sender as usize].initial_seq == Some(header.seq);
+        self.sides[client].has_acknowledged && !is_repeated && !self.halves[client].is_plausible_ack(ack)
     }
 
     /// Whether nothing of `sender` was captured yet, and its segment acknowledges what the other side has sent.
@@ -119,16 +139,32 @@ impl TcpTracker {
         if header.is_rst && self.is_outside_window(header.seq, sender) {
             return SeqAnalysis::default();
         }
+        if self.is_of_earlier_connection(header, sender) {
+            self.has_stale_segment = true;
+            self.has_reset_earlier |= header.is_rst;
+            return SeqAnalysis {
+                is_stale: true,
+                ..SeqAnalysis::default()
+            };
+        }
+        let mut analysis = SeqAnalysis::default();
+        if self.is_accepted_after_reset(header, sender) {
+            self.restart_handshake(sender);
+            analysis.revokes_reset = true;
+        }
+
         let flags_before = self.completeness;
         let ack_before = self.ack_for(sender.other());
         let is_clock_behind = self.update_tsval(header, sender);
         self.update_sender(header, sender);
         self.update_completeness(header, sender);
 
-        let mut analysis = SeqAnalysis::default();
         let half = &mut self.halves[sender as usize];
         if header.is_rst {
             half.on_reset(header.seq);
+            for side in &mut self.sides {
+                side.data_after_reset = None;
+            }
         } else {
             if header.is_syn {
                 half.on_syn(header.payload_seq());
@@ -161,10 +197,76 @@ impl TcpTracker {
         if !analysis.is_old {
             analysis.event = self.event_of(header, flags_before, sender, analysis.payload.kind);
         }
+        // The server has responded to the previous SYN, if only for the earlier connection.
+        if analysis.event == Some(TcpEvent::SynRetransmitted) && std::mem::take(&mut self.has_reset_earlier) {
+            analysis.event = None;
+        }
         if matches!(analysis.event, Some(TcpEvent::Syn | TcpEvent::SynRetransmitted)) {
             self.syns = self.syns.saturating_add(1);
         }
+        if has_new_bytes && header.length > 0 && self.completeness & seen::RST != 0 {
+            analysis.revokes_reset = self.on_data_after_reset(header, sender);
+        }
         analysis
+    }
+
+    /// Whether a segment between the SYN and the SYN-ACK belongs to an earlier connection with the same ports.
+    ///
+    /// A server that still has that connection responds to the SYN with its old numbers. The client resets that
+    /// connection, and repeats the SYN (RFC 9293, section 3.5.1).
+    fn is_of_earlier_connection(&self, header: &TcpHeader, sender: Side) -> bool {
+        let is_opening = self.completeness & !seen::RST == seen::SYN;
+        let Some(client) = self.client else { return false };
+        if !is_opening || header.is_syn {
+            return false;
+        }
+        let after_syn = &self.halves[client as usize];
+        if sender == client {
+            return header.is_rst && after_syn.exact_next_seq() != Some(header.seq);
+        }
+        match header.ack {
+            // An RST of the server is a refusal, whatever its numbers.
+            Some(_) if header.is_rst => false,
+            // If the capture has dropped the rest of the handshake, this may be a response on the new connection.
+            Some(ack) if header.length > 0 => !after_syn.is_plausible_ack(ack),
+            Some(ack) => after_syn.exact_next_seq() != Some(ack),
+            None => false,
+        }
+    }
+
+    /// Whether a segment is a SYN-ACK for a client that has tried again after an RST, with the same sequence number.
+    /// Any client does that after it has reset an earlier connection, and Windows also if it is refused.
+    fn is_accepted_after_reset(&self, header: &TcpHeader, sender: Side) -> bool {
+        let is_syn_ack = header.is_syn && header.ack.is_some() && !header.is_rst;
+        let has_reset = self.has_stale_segment || self.completeness & seen::RST != 0;
+        is_syn_ack && has_reset && !self.sides[sender.other() as usize].has_acknowledged
+    }
+
+    /// Forgets everything but the SYN of the client.
+    fn restart_handshake(&mut self, server: Side) {
+        self.completeness &= seen::SYN;
+        self.has_stale_segment = false;
+        self.sides[server as usize] = SideState::default();
+        self.halves[server as usize] = HalfStream::default();
+        self.sent[server as usize] = SentPayload::default();
+    }
+
+    /// Processes new data on a connection that has had an RST. Returns whether it proves that both ends have ignored
+    /// that RST, as they do if a firewall has sent it with an inexact sequence number (RFC 5961, section 3.2).
+    ///
+    /// Data may cross an RST, so the proof is data in response to other data that followed the RST.
+    fn on_data_after_reset(&mut self, header: &TcpHeader, sender: Side) -> bool {
+        self.sides[sender as usize].data_after_reset.get_or_insert(header.seq);
+        let of_peer = self.sides[sender.other() as usize].data_after_reset;
+        let is_response = header
+            .ack
+            .zip(of_peer)
+            .is_some_and(|(ack, seq)| seq_distance(ack, seq) > 0);
+        if !is_response || self.completeness & seen::FIN != 0 {
+            return false;
+        }
+        self.completeness &= !seen::RST;
+        true
     }
 
     /// The sequence number that each side has to send next, if that is known.
@@ -224,6 +326,7 @@ impl TcpTracker {
         let first_ip_id = *side.first_ip_id.get_or_insert(header.ip_id);
         side.has_ip_ids |= header.ip_id != first_ip_id;
         side.max_window = side.max_window.max(header.window);
+        side.has_acknowledged |= header.ack.is_some() && !header.is_rst;
         if !header.is_syn {
             return;
         }

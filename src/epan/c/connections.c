@@ -240,6 +240,16 @@ is_reported(const packet_info *pinfo)
     return !PINFO_FD_VISITED(pinfo) && !pinfo->flags.in_error_pkt && !pinfo->fragmented && kraft_is_enabled();
 }
 
+/*
+ * Begins a new conversation at a SYN-ACK. Wireshark 4.0 would compare the server's data with the sequence numbers of the
+ * connection that was reset, and pass on none of it if those are higher.
+ */
+static void
+restart_conversation(tvbuff_t *tvb, packet_info *pinfo)
+{
+    conversation_new(pinfo->num, &pinfo->dst, &pinfo->src, CONVERSATION_TCP, tvb_get_ntohs(tvb, 2), tvb_get_ntohs(tvb, 0), 0);
+}
+
 static void
 report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, const proto_tree *tree, void *ip)
 {
@@ -251,6 +261,8 @@ report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, const proto_tree *tree, vo
     hint = kraft_on_tcp_segment(&packet);
     if (hint.may_open)
         kraft_enable_postdissector();
+    if (hint.restarts)
+        restart_conversation(tvb, pinfo);
     if (hint.resumes || hint.implied_port)
         reclaim_conversation(pinfo, tvb_get_ntohs(tvb, 0), tvb_get_ntohs(tvb, 2), hint);
 }

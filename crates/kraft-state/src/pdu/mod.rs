@@ -49,7 +49,8 @@ pub struct Pdu<'a> {
 }
 
 impl Pdu<'_> {
-    /// Whether the PDU comes after its receiver has closed the `connection`. The result is the same in each pass.
+    /// Whether the PDU comes after its receiver has closed the `connection`. The result is the same in each pass,
+    /// unless the PDU follows an RST that both ends turn out to have ignored.
     ///
     /// Such a request is never processed. Such a response does not reach the client, and may have been under way for
     /// long: it shows what the server has done, but not its current state.
