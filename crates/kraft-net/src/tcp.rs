@@ -5,7 +5,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use etherparse::{TcpOptionElement, TcpSlice};
+use etherparse::TcpSlice;
 use kraft_protocol::util::{FrameRef, TimeDelta};
 
 use super::framing::{ForeignProtocol, detect_foreign_protocol};
@@ -104,7 +104,7 @@ pub struct TcpHeader {
 impl TcpHeader {
     /// Reads the header of a segment whose payload has `length` bytes on the wire.
     pub fn new(ip: IpHeader, tcp: &TcpSlice, length: u32) -> TcpHeader {
-        let (scale, tsval) = read_options(tcp);
+        let (scale, tsval) = read_options(tcp.options());
         let ack = tcp.acknowledgment_number();
         TcpHeader {
             source: SocketAddr::new(ip.source, tcp.source_port()),
@@ -151,20 +151,34 @@ impl TcpHeader {
     }
 }
 
-/// Reads the window scale and the sender's clock.
-fn read_options(tcp: &TcpSlice) -> (WindowScale, Option<u32>) {
+/// Reads the window scale and the sender's clock. Other options are skipped by their length (RFC 9293, section 3.1).
+fn read_options(mut options: &[u8]) -> (WindowScale, Option<u32>) {
+    const END: u8 = 0;
+    const NOP: u8 = 1;
+    const WINDOW_SCALE: u8 = 3;
+    const TIMESTAMPS: u8 = 8;
+
     // Nearly all segments have two NOPs and the timestamps (RFC 7323, appendix A).
-    if let [1, 1, 8, 10, a, b, c, d, _, _, _, _] = *tcp.options() {
+    if let [NOP, NOP, TIMESTAMPS, 10, a, b, c, d, _, _, _, _] = *options {
         return (WindowScale::Off, Some(u32::from_be_bytes([a, b, c, d])));
     }
     let mut scale = WindowScale::Off;
     let mut tsval = None;
-    for option in tcp.options_iterator().map_while(Result::ok) {
-        match option {
-            TcpOptionElement::WindowScale(shift) => scale = WindowScale::Shift(shift),
-            TcpOptionElement::Timestamp(value, _) => tsval = Some(value),
+    loop {
+        let length = match *options {
+            [NOP, ..] => 1,
+            [kind, length @ 2..=u8::MAX, ..] if kind != END => length,
+            _ => break,
+        };
+        let Some((option, rest)) = options.split_at_checked(length.into()) else {
+            break;
+        };
+        match *option {
+            [WINDOW_SCALE, _, shift] => scale = WindowScale::Shift(shift),
+            [TIMESTAMPS, _, a, b, c, d, _, _, _, _] => tsval = Some(u32::from_be_bytes([a, b, c, d])),
             _ => {}
         }
+        options = rest;
     }
     (scale, tsval)
 }
@@ -262,5 +276,29 @@ impl TcpEvent {
             return Some(TcpEvent::Closed);
         }
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SCALE_AND_CLOCK: [u8; 13] = [3, 3, 7, 8, 10, 0, 0, 0, 5, 0, 0, 0, 0];
+
+    #[test]
+    fn an_unknown_option_does_not_hide_later_ones() {
+        // The address of the client (TOA), a Fast Open request, and a window scale of the wrong length.
+        for other in [&[254, 8, 0, 1, 3, 3, 9, 0][..], &[1, 34, 2], &[3, 4, 9, 9]] {
+            let options = [other, &SCALE_AND_CLOCK].concat();
+            assert_eq!(read_options(&options), (WindowScale::Shift(7), Some(5)), "{other:?}");
+        }
+    }
+
+    #[test]
+    fn options_end_at_the_end_option_or_at_an_impossible_length() {
+        for end in [[0, 2], [254, 0], [254, 1], [254, 40]] {
+            let options = [&end[..], &SCALE_AND_CLOCK].concat();
+            assert_eq!(read_options(&options), (WindowScale::Off, None), "{end:?}");
+        }
     }
 }
