@@ -9,7 +9,6 @@ use kraft_protocol::bytes::{ByteRange, FieldValue, Severity, Tape, TapeEvent, pa
 use kraft_protocol::decode::{RecordsWanted, sasl};
 use kraft_protocol::object_tree::TREE_BUDGET;
 use kraft_protocol::schema::{self, header};
-use kraft_protocol::util::text::is_plausible_name;
 use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
 
 use super::guess::{self, PREFIX_LENGTH};
@@ -405,7 +404,7 @@ fn hide_foreign_bytes(tape: &mut Tape, pdu: &[u8]) {
                 len,
                 value: FieldValue::Text { prefix },
                 ..
-            } if is_damaged && !is_plausible_name(payload(pdu, at, len, prefix)) => tape.hide(position),
+            } if is_damaged && payload(pdu, at, len, prefix).iter().any(u8::is_ascii_control) => tape.hide(position),
             // Batches hide their own secrets, and their offsets may refer to a buffer.
             TapeEvent::Open { field, events, .. } if header::is_record_structure(field.message) => {
                 position += events as usize - 1;

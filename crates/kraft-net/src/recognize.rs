@@ -154,7 +154,7 @@ pub fn client_id_likelihood(bytes: &[u8], remaining: usize) -> RequestLikelihood
 
     match text.get(..length) {
         Some([]) | None => RequestLikelihood::Weak,
-        Some(client_id) if is_printable(client_id) => RequestLikelihood::Strong,
+        Some(client_id) if is_text(client_id) => RequestLikelihood::Strong,
         Some(_) => RequestLikelihood::None,
     }
 }
@@ -180,8 +180,18 @@ pub fn is_kerberos_token(captured: &[u8]) -> bool {
     }
 }
 
-fn is_printable(bytes: &[u8]) -> bool {
-    std::str::from_utf8(bytes).is_ok_and(|text| !text.chars().any(char::is_control))
+/// Whether a client id is text. A telling one may end in control characters: those of the line from which it was read, or
+/// the terminator of a C string.
+fn is_text(client_id: &[u8]) -> bool {
+    const MAX_END_LENGTH: usize = "\r\n".len();
+
+    let Ok(text) = std::str::from_utf8(client_id) else {
+        return false;
+    };
+    let Some((name, end)) = text.find(char::is_control).map(|at| text.split_at(at)) else {
+        return true;
+    };
+    name.len() >= MIN_TELLING_CLIENT_ID as usize && end.len() <= MAX_END_LENGTH && end.chars().all(char::is_control)
 }
 
 /// Whether a connection that starts with these bytes uses Kafka.

@@ -1,4 +1,4 @@
-//! Tests that an empty or null client id changes nothing but the label of the client.
+//! Tests that an empty, null or unusual client id changes nothing but the label of the client.
 
 use std::time::Duration;
 
@@ -92,4 +92,32 @@ fn a_client_without_an_id_is_named_by_its_host() {
             "A client on 10.20.0.1 is not authorized for DESCRIBE on topic t, or for CREATE if it does not exist"
         );
     }
+}
+
+#[test]
+fn a_name_with_a_control_character_stays_and_shows_it() {
+    let report = kraft_capture::report(in_repository("captures/verdicts/carriage-return.pcap"))
+        .expect("the capture should be readable");
+    let text = report.to_string();
+    assert_eq!(report.capture.clients, 2, "{text}");
+    assert!(text.contains("billing\u{240d}") && !text.contains('\r'), "{text}");
+
+    for (client_id, shown) in [(b"\0\x05shop\n", "shop\u{240a}"), (b"\0\x05shop\0", "shop\u{2400}")] {
+        for port in [9092, 32_771] {
+            let report = report_of(port, &[metadata_request(client_id), access_denied()]);
+            let text = &report.problems[0].headline().text;
+            assert!(
+                text.starts_with(&format!("Client {shown} is not authorized")),
+                "{report}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_client_id_that_extends_into_the_body_is_no_name() {
+    // SaslAuthenticate v0, whose client id has a length of 19 instead of 3.
+    let request = with_size_prefix(b"\0\x24\0\0\0\0\0\x01\0\x13app\0\0\0\x0d\0alice\0secret");
+    let report = report_of(9092, &[request]);
+    assert!(!report.to_string().contains("secre"), "{report}");
 }

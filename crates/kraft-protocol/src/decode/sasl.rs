@@ -32,8 +32,12 @@ const MAX_NAME: usize = 256;
 /// Returns the part of a SCRAM or PLAIN token that may be shown, or `None` in case of doubt.
 pub fn token_info(token: &[u8]) -> Option<TokenInfo<'_>> {
     let info = parse_scram(token).or_else(|| parse_plain(token))?;
-    let (TokenInfo::User(text) | TokenInfo::Error(text)) = info;
-    if is_plausible_text(text) { Some(info) } else { None }
+    let is_plausible = match info {
+        // A user name may have a control character, such as the end of the line from which it was read.
+        TokenInfo::User(name) => as_short_text(name).is_some(),
+        TokenInfo::Error(error) => as_short_text(error).is_some_and(|text| !text.contains(char::is_control)),
+    };
+    if is_plausible { Some(info) } else { None }
 }
 
 /// Returns the part of a client's token that must stay hidden. The user name is not secret, and servers often echo it.
@@ -49,12 +53,12 @@ pub(crate) fn secret_part(token: &[u8]) -> &[u8] {
     bearer_token(token).unwrap_or(token)
 }
 
-/// Whether bytes are a short, non-empty UTF-8 text without control characters.
-fn is_plausible_text(bytes: &[u8]) -> bool {
+/// The bytes as a text. Returns `None` if they are empty, long or not UTF-8.
+fn as_short_text(bytes: &[u8]) -> Option<&str> {
     if bytes.is_empty() || bytes.len() > MAX_NAME {
-        return false;
+        return None;
     }
-    std::str::from_utf8(bytes).is_ok_and(|text| !text.contains(char::is_control))
+    std::str::from_utf8(bytes).ok()
 }
 
 /// Parses a PLAIN token: the text `authzid NUL authcid NUL passwd`, with exactly two NULs and a non-empty password.
@@ -161,6 +165,8 @@ mod tests {
         assert_eq!(token_info(b"\0alice\0alice-secret"), Some(TokenInfo::User(b"alice")));
         assert_eq!(token_info(b"admin\0alice\0secret"), Some(TokenInfo::User(b"alice")));
         assert_eq!(token_info(b"n,,n=bob,r=fyko"), Some(TokenInfo::User(b"bob")));
+        assert_eq!(token_info(b"\0al\x01ice\0secret"), Some(TokenInfo::User(b"al\x01ice")));
+        assert_eq!(token_info(b"n,,n=bob\r,r=fyko"), Some(TokenInfo::User(b"bob\r")));
         assert_eq!(token_info(b"e=invalid-proof"), Some(TokenInfo::Error(b"invalid-proof")));
         for opaque in [
             &b""[..],
@@ -170,7 +176,7 @@ mod tests {
             b"\0a\0b\0c",
             b"alice\0secret\0",
             b"\x80\0secret\0\xff",
-            b"\0al\x01ice\0secret",
+            b"e=\x01secret",
             b"c=biws,r=fyko,p=v0X8v3Bz2T0CJGbJQyF0X+HI4Ts=",
             b"r=fyko,s=QSXCR+Q6sek8bf92,i=4096",
             b"v=rmF9pqV8S7suAoZWja4dJRkFsKQ=",

@@ -44,10 +44,12 @@ fn is_printable_ascii(text: &str) -> bool {
         .fold(true, |printable, byte| printable & (b' '..=b'~').contains(&byte))
 }
 
-/// Whether bytes can be a client id. In a damaged request, the client id may extend into the following bytes, which may
-/// be secret.
+/// Whether bytes can be a name in a request header, which is read before it is known whether the request is damaged.
+///
+/// With a wrong length, the name extends into the body, which may be secret. It then has a NUL before any secret: the end
+/// of the header, or the high byte of a length. Other control characters are valid, and so is the terminator of a C string.
 pub fn is_plausible_name(bytes: &[u8]) -> bool {
-    !bytes.iter().any(u8::is_ascii_control)
+    !bytes.strip_suffix(b"\0").unwrap_or(bytes).contains(&0)
 }
 
 /// Returns at most `max_len` bytes from the start of `text`, without cutting a UTF-8 character.
