@@ -97,6 +97,11 @@ impl Analysis {
         self.state.capture.clock.on_interruption(last, next);
     }
 
+    /// See [`State::set_unobserved`](kraft_state::State::set_unobserved).
+    pub fn set_unobserved(&mut self, ends: impl Iterator<Item = (ConnectionId, FrameRef)>) {
+        self.state.set_unobserved(ends);
+    }
+
     /// Records that TLS records from `sender` were lost before the next one.
     pub fn on_lost_records(&mut self, id: ConnectionId, sender: Side) {
         self.state.connection_mut(id).latency.wire.on_unread_bytes(sender);

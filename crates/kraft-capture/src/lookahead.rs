@@ -11,6 +11,7 @@ use kraft_net::{MAX_DISORDER, Side, StreamKey, TcpHeader, TcpStreams, seq_distan
 use kraft_protocol::util::{FrameRef, TimeDelta};
 
 use super::link::{PacketPayload, Transport};
+use super::points::PointSet;
 
 /// The maximum size of the queue in bytes.
 const MAX_QUEUED_BYTES: usize = 8 << 20;
@@ -24,6 +25,7 @@ const MAX_CLOCK_OFFSET: TimeDelta = TimeDelta::from_millis(250);
 #[derive(Debug)]
 pub(crate) struct QueuedFrame {
     pub(crate) frame: FrameRef,
+    pub(crate) point: PointSet,
     transport: Transport,
     payload: Box<[u8]>,
 }
@@ -54,7 +56,7 @@ impl Lookahead {
     }
 
     /// Adds a frame to the queue.
-    pub(crate) fn push(&mut self, frame: FrameRef, payload: PacketPayload) {
+    pub(crate) fn push(&mut self, frame: FrameRef, point: PointSet, payload: PacketPayload) {
         let PacketPayload { transport, captured } = payload;
         if let Transport::Tcp(header) = &transport {
             let numbers = self.by_sender.entry(StreamKey::of(header)).or_default();
@@ -63,6 +65,7 @@ impl Lookahead {
         self.bytes += captured.len() + BYTES_PER_FRAME;
         let queued = QueuedFrame {
             frame,
+            point,
             transport,
             payload: captured.into(),
         };

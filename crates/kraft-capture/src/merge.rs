@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::task::Poll;
 
-use kraft_protocol::util::Timestamp;
+use kraft_protocol::util::{FrameRef, Timestamp};
 
 use super::file::{CaptureFile, SecretsHandler};
 use super::packet::Packet;
+use super::points::{CapturePoints, PointSet};
 use super::ring::{FileStart, RingWatcher};
 
 /// Where a capture comes from.
@@ -82,6 +83,8 @@ pub(crate) struct MergedPacket<'a> {
     pub(crate) packet: Packet<'a>,
     /// Whether a file of a ring buffer seems to be missing before the packet.
     pub(crate) follows_gap: bool,
+    /// Where the packet was captured.
+    pub(crate) point: PointSet,
 }
 
 /// A cursor over the packets of all captures, in time order.
@@ -97,6 +100,9 @@ pub(crate) struct MergedCaptures<'a> {
     /// The files that could not be read to their end.
     pub(crate) damaged_files: Vec<DamagedFile>,
     pub(crate) ring: RingWatcher,
+    pub(crate) points: CapturePoints,
+    /// The number and the time of the last packet that was returned.
+    last_frame: Option<FrameRef>,
 }
 
 impl<'a> MergedCaptures<'a> {
@@ -180,13 +186,22 @@ impl<'a> MergedCaptures<'a> {
 
         let packet = capture.file.packet();
         let start = if capture.packets == 1 {
+            capture.point = self.points.on_file_start();
             let name = &capture.name;
             Some(FileStart { name, is_alone })
         } else {
             None
         };
         let follows_gap = self.ring.on_packet(packet.time, start);
-        MergedPacket { packet, follows_gap }
+        self.last_frame = Some(FrameRef {
+            frame: self.last_frame.map_or(1, |last| last.frame + 1),
+            time: packet.time,
+        });
+        MergedPacket {
+            packet,
+            follows_gap,
+            point: capture.point,
+        }
     }
 
     /// Removes the next deferred file if it starts before `time`. Without a time, it is always removed.
@@ -231,8 +246,9 @@ impl<'a> MergedCaptures<'a> {
     /// Removes the open file with this index.
     fn close(&mut self, index: usize) -> OpenCapture<'a> {
         let capture = self.open.remove(index);
-        if capture.packets > 0 {
+        if let (Some(last_frame), 1..) = (self.last_frame, capture.packets) {
             self.ring.on_file_end(&capture.name);
+            self.points.on_file_end(capture.point, last_frame);
         }
         capture
     }
@@ -258,6 +274,8 @@ struct OpenCapture<'a> {
     packets: u64,
     /// Whether the file is at a packet that was not returned yet.
     has_packet: bool,
+    /// Where the file was captured. Empty until its first packet is returned.
+    point: PointSet,
 }
 
 impl<'a> OpenCapture<'a> {
@@ -276,6 +294,7 @@ impl<'a> OpenCapture<'a> {
                 file,
                 packets: 0,
                 has_packet: false,
+                point: PointSet::default(),
             }),
             Err(error) => Err(io::Error::new(error.kind(), format!("{name} cannot be read: {error}"))),
         }

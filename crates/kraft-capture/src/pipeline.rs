@@ -76,15 +76,24 @@ impl<O: PduObserver> Pipeline<'_, O> {
         let secrets = &mut self.processor.sink.secrets;
         secrets.poll();
         match self.captures.next_packet(&mut |lines| secrets.add_block(lines)) {
-            Poll::Ready(Some(MergedPacket { packet, follows_gap })) => {
+            Poll::Ready(Some(MergedPacket {
+                packet,
+                follows_gap,
+                point,
+            })) => {
                 if follows_gap {
                     self.processor.on_missing_file(packet.time);
                 }
-                self.processor.process(&packet);
-                ReadStep::Frame(packet.time)
+                let time = packet.time;
+                self.processor.process(&packet, point);
+                if std::mem::take(&mut self.captures.points.has_changed) {
+                    self.processor.on_points_changed(&self.captures.points);
+                }
+                ReadStep::Frame(time)
             }
             Poll::Ready(None) => {
                 self.processor.finish();
+                self.processor.on_points_changed(&self.captures.points);
                 ReadStep::End
             }
             Poll::Pending => ReadStep::WouldBlock,

@@ -8,6 +8,7 @@ use super::dissect::{DynSink, FrameContent, PduObserver, PduSink};
 use super::link::{PacketParser, PacketPayload, Transport};
 use super::lookahead::Lookahead;
 use super::packet::Packet;
+use super::points::{CapturePoints, PointSet};
 use super::streams::StreamTable;
 use super::tls::secrets::TlsSecrets;
 
@@ -61,8 +62,8 @@ impl<O: PduObserver> FrameProcessor<O> {
         }
     }
 
-    /// Processes a packet as the next frame.
-    pub(crate) fn process(&mut self, packet: &Packet) {
+    /// Processes a packet from a capture `point` as the next frame.
+    pub(crate) fn process(&mut self, packet: &Packet, point: PointSet) {
         let first_time = self.frames.map_or(packet.time, |frames| frames.first_time);
         let number = self.frames.map_or(1, |frames| frames.last.frame + 1);
         let frame = FrameRef {
@@ -81,10 +82,10 @@ impl<O: PduObserver> FrameProcessor<O> {
             .lookahead
             .must_queue(&payload.transport, &state.connections.streams)
         {
-            self.lookahead.push(frame, payload);
+            self.lookahead.push(frame, point, payload);
             self.process_queued_frames(false);
         } else {
-            dispatch(payload, frame, &mut self.streams, &mut self.sink);
+            dispatch(payload, frame, point, &mut self.streams, &mut self.sink);
             self.sink.analysis.on_frame(frame, first_time);
         }
         for fragment in self.parser.fragments.joined_frames.drain(..) {
@@ -111,6 +112,15 @@ impl<O: PduObserver> FrameProcessor<O> {
         self.sink.analysis.on_interruption(frames.last, next);
     }
 
+    /// Tells the analysis which connections are no longer captured, after a file has ended or was continued.
+    pub(crate) fn on_points_changed(&mut self, points: &CapturePoints) {
+        if points.has_several() {
+            let ends = self.streams.connections_by_points();
+            let ends = ends.filter_map(|(connection, seen_at)| Some((connection, points.end_of(seen_at)?)));
+            self.sink.analysis.set_unobserved(ends);
+        }
+    }
+
     /// Processes the queued frames that need not wait any longer. None has to wait `at_end` of the capture.
     fn process_queued_frames(&mut self, at_end: bool) {
         let Some(frames) = self.frames else { return };
@@ -118,7 +128,13 @@ impl<O: PduObserver> FrameProcessor<O> {
             .lookahead
             .pop(&self.sink.analysis.state().connections.streams, at_end)
         {
-            dispatch(queued.payload(), queued.frame, &mut self.streams, &mut self.sink);
+            dispatch(
+                queued.payload(),
+                queued.frame,
+                queued.point,
+                &mut self.streams,
+                &mut self.sink,
+            );
             self.sink.analysis.on_frame(queued.frame, frames.first_time);
         }
     }
@@ -160,16 +176,16 @@ impl<O: PduObserver> FrameProcessor<O> {
 }
 
 /// Passes the payload of a frame to the consumer of its protocol.
-fn dispatch(payload: PacketPayload, frame: FrameRef, streams: &mut StreamTable, sink: &mut DynSink) {
+fn dispatch(payload: PacketPayload, frame: FrameRef, point: PointSet, streams: &mut StreamTable, sink: &mut DynSink) {
     match payload.transport {
-        Transport::Tcp(header) => streams.on_segment(&header, payload.captured, frame, sink),
+        Transport::Tcp(header) => streams.on_segment(&header, payload.captured, frame, point, sink),
         Transport::Dns(hosts) => {
             sink.observer.on_dns(frame.frame, payload.captured, hosts);
             sink.analysis.on_dns_message(payload.captured, Some(hosts), frame);
         }
         Transport::Icmp(quoted) => {
             if let Some(syn) = sink.analysis.state().connections.streams.undelivered_syn(&quoted) {
-                streams.on_segment(&syn, &[], frame, sink);
+                streams.on_segment(&syn, &[], frame, point, sink);
             }
         }
         Transport::Other => {}

@@ -2,11 +2,13 @@
 
 mod damaged;
 mod decoder;
+mod early_ends;
 mod encapsulation;
 mod extract;
 mod files;
 mod hostile_memory;
 mod memory;
 mod redact;
+mod resets;
 mod tcp;
 mod tls;

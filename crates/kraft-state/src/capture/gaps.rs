@@ -166,7 +166,10 @@ impl State {
     pub fn would_show(&self, senders: Senders, since: FrameRef) -> bool {
         // Nodes keep exchanging messages, so a later segment reveals any drop on their connections. A client may have
         // exited, and then no later segment reveals that its last packets were dropped.
-        let may_lack_end = matches!(senders, Senders::Host(_)) && self.may_lack_end_after(since);
+        let may_lack_end = match senders {
+            Senders::Host(host) => self.may_lack_end_after(since) || self.is_mostly_unobserved(host, since.time),
+            Senders::Nodes(_) => false,
+        };
         !may_lack_end && self.gap_after(senders, since).is_none()
     }
 

@@ -3,6 +3,7 @@
 mod byte_account;
 pub(crate) mod coverage;
 pub(crate) mod gaps;
+mod unobserved;
 
 use kraft_net::ports::Ports;
 use kraft_net::{CaptureClock, PduIndex, SnapLength, SnapshotReassembler};
@@ -11,6 +12,7 @@ use kraft_protocol::util::{TimeDelta, Timestamp};
 use crate::State;
 use crate::capture::coverage::Coverage;
 use crate::capture::gaps::RecentGaps;
+use crate::capture::unobserved::Unobserved;
 
 /// The facts about the capture as a whole, which tell how far its evidence can be trusted.
 #[derive(Debug, Default)]
@@ -23,6 +25,8 @@ pub struct CaptureState {
     pub coverage: Coverage,
     /// The latest places at which the capture lacks traffic.
     pub gaps: RecentGaps,
+    /// The connections whose files have ended.
+    unobserved: Unobserved,
     /// The snap length. Only a host that cannot reassemble truncated segments records it.
     pub snap: SnapLength,
     /// The index of all PDUs.

@@ -89,6 +89,8 @@ pub struct LoggedRegistration {
 pub struct LastHeartbeat {
     /// The PDU with the request.
     pub request: PduId,
+    /// The connection of the request.
+    pub(crate) connection: ConnectionId,
     /// The intervals of the heartbeats.
     pub history: HeartbeatHistory,
 }

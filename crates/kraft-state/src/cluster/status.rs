@@ -62,7 +62,8 @@ impl State {
             return reported;
         }
 
-        let now = self.end_of(self.cluster_key(cluster)).time;
+        let observed_until = self.observed_until(self.connection(heartbeat.connection));
+        let now = self.end_of(self.cluster_key(cluster)).time.min(observed_until);
         let session_end = self.session_end(cluster, &heartbeat.history, now);
         if let Some(end @ SessionEnd::FencedInLog(_)) = session_end {
             return ProcessStatus::SessionEnded(heartbeat.request, end);
@@ -241,6 +242,7 @@ mod tests {
         }
         let broker = state.broker_mut(cluster, 1);
         broker.heartbeat = Some(broker::LastHeartbeat {
+            connection: kraft_protocol::util::ConnectionId(0),
             request: PduId(20),
             history,
         });

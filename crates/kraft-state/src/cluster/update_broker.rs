@@ -316,6 +316,7 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
     history.record_heartbeat(heartbeat, &mut bounds);
     broker.heartbeat = Some(LastHeartbeat {
         request: facts.id,
+        connection: facts.connection,
         history,
     });
     broker.client = Some(facts.client);
@@ -360,7 +361,7 @@ impl State {
         let is_by_broker = is_by_client || (connection.is_local && !is_observer);
 
         let broker = self.cluster.brokers.all.get_mut(&node)?;
-        let LastHeartbeat { request, history } = broker.heartbeat?;
+        let LastHeartbeat { request, history, .. } = broker.heartbeat?;
         let last = history.last;
         let was_running = epoch == Some(last.epoch) && broker.running_at >= Some(last.time) && !last.is_leaving;
         if is_by_broker && was_running && connection.is_complete_since(last.time) {

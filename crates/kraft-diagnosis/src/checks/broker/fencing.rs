@@ -235,7 +235,7 @@ fn late_heartbeat(context: &Context) -> Option<(PduId, SessionEnd)> {
     let (Some(previous), MessageContent::Heartbeat(heartbeat)) = (context.broker?.heartbeat, facts.content) else {
         return None;
     };
-    let LastHeartbeat { request, history } = previous;
+    let LastHeartbeat { request, history, .. } = previous;
     // If the epoch has changed, the broker has restarted in between.
     if heartbeat.epoch != history.last.epoch {
         return None;

@@ -48,7 +48,7 @@ rules! {
     /// period but sends nothing in response to their first data before the client closes them. A proxy with an
     /// unreachable backend can look the same.
     cause CONTROLLER_UNRESPONSIVE = "controller_unresponsive", Warn, Sequence,
-        "Controller accepts connections but does not respond", of_connection, observation;
+        "Server on a controller port accepts connections but does not respond", of_connection, observation;
     /// Fires when a client closes its connection while the response to a request that TCP has acknowledged is late, or
     /// more than once while it waits for the server during SASL authentication. A client that exits at that moment
     /// looks the same.
@@ -442,7 +442,7 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Finalizer)
     // long poll only counts as waiting until the client's last request on any connection.
     let is_retransmitted = state.awaited_on(connection, request.sent_at) == Some(Awaited::Ack);
     let allowed = connection.fetch.max_wait_of(api);
-    let mut until = state.now;
+    let mut until = state.observed_until(connection);
     if allowed > TimeDelta::ZERO && !is_retransmitted {
         let activities = state.connections_of(client).filter_map(|other| other.usage.activity);
         until = until.min(activities.map(|activity| activity.last_request_at).max()?);
