@@ -1,6 +1,6 @@
 //! The offsets table: the progress of each group in each partition, including those that no member fetches.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kraft_protocol::util::Name;
 use kraft_state::facts::{ClientKey, TopicPartition};
@@ -20,7 +20,8 @@ pub(super) struct OffsetRow {
     group: Name,
     /// The partition.
     pub(super) target: TopicPartition,
-    /// The member to which the partition is assigned, or else the consumer that has fetched it last.
+    /// The member to which the partition is assigned, or else the consumer that has fetched it last, unless that one is
+    /// known to have other partitions.
     owner: Option<ClientKey>,
     pub(super) offsets: CurrentOffsets,
 }
@@ -62,17 +63,15 @@ impl Row for OffsetRow {
 /// All partitions of the topics that a group has fetched, committed, or subscribed to, in order.
 pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, state: &State) -> impl Iterator<Item = Box<OffsetRow>> {
     let offsets_in = state.offsets_of(group);
+    let with_known_assignment = clients_with_known_assignment(group, state);
     let new_row = |&target: &TopicPartition| {
-        let last_fetch = group
-            .partitions
-            .all()
-            .get(&target)
-            .and_then(|progress| progress.last_fetch);
+        let progress = group.partitions.all().get(&target);
+        let last_fetcher = progress.and_then(|progress| Some(progress.last_fetch?.client));
         // The rows are boxed, because a `BTreeMap` with the rows inline would take twice their memory.
         Box::new(OffsetRow {
             group: name,
             target,
-            owner: last_fetch.map(|fetch| fetch.client),
+            owner: last_fetcher.filter(|client| !with_known_assignment.contains(client)),
             offsets: offsets_in(target),
         })
     };
@@ -91,6 +90,17 @@ pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, state: &State) ->
     }
     rows.retain(|target, _| !state.names.namespaces().is_mixed(target.topic));
     rows.into_values()
+}
+
+/// The clients in a group whose members all have a known assignment. They own no other partition, even if they fetch it.
+fn clients_with_known_assignment(group: &ConsumerGroup, state: &State) -> BTreeSet<ClientKey> {
+    let mut clients: BTreeSet<_> = group.live_members(state.now).map(|member| member.client).collect();
+    for member in group.live_members(state.now) {
+        if member.partitions.is_none() {
+            clients.remove(&member.client);
+        }
+    }
+    clients
 }
 
 /// The table `-z kraft,offsets`. It has the groups of the messages that pass the filter.

@@ -117,3 +117,13 @@ fn a_rebalance_starts_at_the_request_to_join_even_if_the_member_gives_up() {
     let first = rows.iter().position(|row| row["group"] == "import");
     assert_eq!(column(&rows, "start")[first.expect("the group has a row")], "0.440 s");
 }
+
+#[test]
+fn a_member_does_not_own_a_partition_that_it_fetches_after_losing_it() {
+    let file = kraft_testing::files::in_repository("captures/verdicts/owner-after-rebalance.pcap.zst");
+    let report = kraft_capture::report(file).expect("the capture is bundled");
+    let rows = serde_json::json!(report.tables["offsets"]);
+    assert_eq!(rows[0]["partition"], "stock-0");
+    assert!(rows[0]["owner"].is_null(), "{rows}");
+    assert_eq!(rows[1]["owner"], "warehouse-1");
+}
