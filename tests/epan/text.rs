@@ -46,6 +46,8 @@ fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
 fn only_a_healthy_report_begins_with_no_problems_detected() {
     in_parallel(&sample_if_quick(all_captures()), |capture| {
         let report = tshark_report(capture);
+        let duration = report.capture.end.unwrap_or_default() - report.capture.start.unwrap_or_default();
+        let is_short = (0.0..60.0).contains(&duration.as_secs_f64());
         let beginning: &str = match report.verdict {
             Verdict::Warnings if report.capture.messages == 0 => {
                 let first = &report.warnings[0];
@@ -56,6 +58,7 @@ fn only_a_healthy_report_begins_with_no_problems_detected() {
                 };
                 &format!("{title}.\nNo Kafka message was read.\nKafka, ")
             }
+            Verdict::Ok if is_short => "No problems detected. The capture covers ",
             Verdict::Ok => "No problems detected.\nKafka, ",
             Verdict::Incomplete if name(capture) == WITHOUT_KEYS => ENCRYPTED,
             Verdict::Incomplete => "No problems in the traffic that could be read.\nKafka, ",

@@ -2,11 +2,15 @@
 
 use kraft_diagnosis::ComponentKind;
 use kraft_diagnosis::checks::{PORT_ASSUMED, UNKNOWN_TLS};
+use kraft_protocol::util::TimeDelta;
 use kraft_state::Frontend;
 use kraft_state::thresholds::MIN_SUSTAINED_TIME;
 
 use super::entry::Entry;
 use super::{NotReadReason, Report, Verdict};
+
+/// Sessions expire after 45 s, and a stalled consumer takes about as long to show.
+const MIN_TELLING_DURATION: TimeDelta = TimeDelta::from_secs(60);
 
 /// The verdict of a report in words.
 pub(crate) struct Headline {
@@ -50,6 +54,10 @@ impl Headline {
             1 => format!("{title}. 1 pause is listed as resolved"),
             pauses => format!("{title}. {pauses} pauses are listed as resolved"),
         };
+        let title = match short_duration(report) {
+            Some(duration) if report.verdict == Verdict::Ok => format!("{title}. The capture covers {duration}"),
+            _ => title,
+        };
         Some(Headline {
             title,
             detail,
@@ -75,6 +83,20 @@ impl Headline {
             footnote,
         }
     }
+}
+
+/// The duration of the capture in words. Returns `None` if it is long enough for a clean verdict to mean much.
+fn short_duration(report: &Report) -> Option<String> {
+    let duration = report.capture.end? - report.capture.start?;
+    // A clock that steps back hides the duration.
+    if !(TimeDelta::ZERO..MIN_TELLING_DURATION).contains(&duration) {
+        return None;
+    }
+    Some(match duration.rounded_millis() {
+        0 => "less than 1 ms".to_owned(),
+        millis @ 1..1000 => format!("only {millis} ms"),
+        millis => format!("only {} s", millis / 1000),
+    })
 }
 
 /// The first warning, or else the first note on a failed connection or DNS lookup. Returns `None` if a message was read.

@@ -4,6 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use kraft_capture::report_from;
+use kraft_protocol::util::TimeDelta;
 use kraft_report::{Report, Verdict};
 use kraft_testing::capture_writer::CaptureWriter;
 use kraft_testing::corpus::bundled;
@@ -75,4 +76,20 @@ fn beside_unread_traffic_only_a_lasting_failure_is_the_headline() {
 
     report.notes[0].last_time = report.notes[0].first_time;
     assert!(report.to_string().starts_with("No problems in the traffic"), "{report}");
+}
+
+#[test]
+fn a_clean_verdict_says_how_short_a_capture_of_less_than_a_minute_is() {
+    let mut report = bundled_report("healthy-clients.pcap");
+    let start = report.capture.start.expect("it has frames");
+    for (millis, rest) in [
+        (0, " The capture covers less than 1 ms."),
+        (250, " The capture covers only 250 ms."),
+        (59_900, " The capture covers only 59 s."),
+        (60_000, ""),
+    ] {
+        report.capture.end = Some(start + TimeDelta::from_millis(millis));
+        let beginning = format!("No problems detected.{rest}\nKafka, ");
+        assert!(report.to_string().starts_with(&beginning), "{report}");
+    }
 }
