@@ -35,6 +35,7 @@ impl<'a> Finalizer<'a> {
     /// Returns the episodes, ready to be judged. Call this after the last check.
     pub(crate) fn finish(mut self) -> Engine {
         self.release_unconfirmed();
+        self.name_settings_for_later_libraries();
         let open: Vec<_> = self.engine.open.iter().cloned().collect();
         for episode in open {
             let length = episode
@@ -169,6 +170,18 @@ impl<'a> Finalizer<'a> {
         {
             if is_explained(episode) {
                 Arc::make_mut(episode).add_cause(cause);
+            }
+        }
+    }
+
+    /// Translates the settings in the remedies of clients that only showed their library after the finding, as a client
+    /// does whose first connection began before the capture.
+    fn name_settings_for_later_libraries(&mut self) {
+        for logged in self.engine.log.findings.values_mut() {
+            if logged.finding.remedy.may_misname_setting() {
+                let audience = logged.origin.audience(self.state);
+                let finding = &mut Arc::make_mut(logged).finding;
+                finding.remedy = finding.remedy.clone().for_audience(audience);
             }
         }
     }

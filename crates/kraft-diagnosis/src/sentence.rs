@@ -475,6 +475,24 @@ impl Sentence {
             out.text().push_str("Likely: ");
         }
         self.write_words(self.audience, true, names, out);
+        if self.may_misname_setting() {
+            out.end_sentence();
+            out.text().push_str(settings::JAVA_NAMES);
+        }
+    }
+
+    /// Whether it names a setting for a client whose library is unknown.
+    pub(crate) fn may_misname_setting(&self) -> bool {
+        self.audience.has_unknown_library() && self.has_setting()
+    }
+
+    fn has_setting(&self) -> bool {
+        let is_in_value = |value: &Argument| match value {
+            Argument::Term(term) => settings::has_setting(term),
+            Argument::Part(part) => part.has_setting(),
+            _ => false,
+        };
+        settings::has_setting(self.template.text) || self.values.iter().any(is_in_value)
     }
 
     /// Writes it for a place whose label says how certain it is.

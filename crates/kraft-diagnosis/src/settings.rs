@@ -7,58 +7,63 @@ use kraft_protocol::util::Endpoint;
 use kraft_state::facts::{ClientKey, Library};
 use kraft_state::{ClientRole, ServerKind, State};
 
-/// The name in Java, and those in the other [libraries](Library), in their order. An empty string means that the Java
+/// The name in Java, and those in the other known [libraries](Library), in their order. An empty string means that the Java
 /// name is used.
+///
+/// `batch.size` alone is the limit for a batch. With `linger.ms`, it is the size for which a producer waits, which is
+/// another setting in some libraries.
 #[rustfmt::skip]
-const SETTINGS: [(&str, [&str; Library::Java as usize]); 24] = [
+const SETTINGS: [(&str, [&str; Library::Other as usize]); 25] = [
     ("auto.offset.reset",
-        ["", "auto_offset_reset", "fromBeginning", "Consumer.Offsets.Initial", "ConsumeResetOffset", "StartOffset", ""]),
+        ["", "auto_offset_reset", "auto_offset_reset", "fromBeginning", "Consumer.Offsets.Initial", "ConsumeResetOffset", "StartOffset"]),
     ("batch.size",
-        ["", "batch_size", "messages per send()", "Producer.Flush.MaxMessages", "ProducerBatchMaxBytes", "BatchBytes", ""]),
+        ["", "batch_size", "max_batch_size", "the number of messages per send()", "Producer.MaxMessageBytes", "ProducerBatchMaxBytes", "BatchBytes"]),
     ("bootstrap.servers",
-        ["", "bootstrap_servers", "the option brokers", "the list of brokers", "SeedBrokers", "the list of brokers", ""]),
+        ["", "bootstrap_servers", "bootstrap_servers", "the option brokers", "the list of brokers", "SeedBrokers", "the list of brokers"]),
     ("compression.type",
-        ["", "compression_type", "compression", "Producer.Compression", "ProducerBatchCompression", "Compression", ""]),
+        ["", "compression_type", "compression_type", "compression", "Producer.Compression", "ProducerBatchCompression", "Compression"]),
     ("connections.max.idle.ms",
-        ["", "connections_max_idle_ms", "the TCP keep-alive", "Net.KeepAlive", "ConnIdleTimeout", "Transport.IdleTimeout", ""]),
+        ["", "connections_max_idle_ms", "connections_max_idle_ms", "the TCP keep-alive in socketFactory", "Net.KeepAlive", "ConnIdleTimeout", "Transport.IdleTimeout or Dialer.KeepAlive"]),
     ("enable.auto.commit",
-        ["", "enable_auto_commit", "autoCommit", "Consumer.Offsets.AutoCommit.Enable", "DisableAutoCommit", "the calls of CommitMessages", ""]),
+        ["", "enable_auto_commit", "enable_auto_commit", "autoCommit", "Consumer.Offsets.AutoCommit.Enable", "DisableAutoCommit", "the calls of CommitMessages"]),
     ("enable.idempotence",
-        ["", "enable_idempotence", "idempotent", "Producer.Idempotent", "DisableIdempotentWrite", "which needs another library", ""]),
+        ["", "enable_idempotence", "enable_idempotence", "idempotent", "Producer.Idempotent", "DisableIdempotentWrite", "which needs another library"]),
     ("fetch.max.bytes",
-        ["", "fetch_max_bytes", "maxBytes", "MaxResponseSize", "FetchMaxBytes", "MaxBytes", ""]),
+        ["", "fetch_max_bytes", "fetch_max_bytes", "maxBytes", "Consumer.Fetch.MaxBytes (in older releases, sarama.MaxResponseSize)", "FetchMaxBytes", "MaxBytes"]),
     ("fetch.max.wait.ms",
-        ["fetch.wait.max.ms", "fetch_max_wait_ms", "maxWaitTimeInMs", "Consumer.MaxWaitTime", "FetchMaxWait", "MaxWait", ""]),
+        ["fetch.wait.max.ms", "fetch_max_wait_ms", "fetch_max_wait_ms", "maxWaitTimeInMs", "Consumer.MaxWaitTime", "FetchMaxWait", "MaxWait"]),
     ("fetch.min.bytes",
-        ["", "fetch_min_bytes", "minBytes", "Consumer.Fetch.Min", "FetchMinBytes", "MinBytes", ""]),
+        ["", "fetch_min_bytes", "fetch_min_bytes", "minBytes", "Consumer.Fetch.Min", "FetchMinBytes", "MinBytes"]),
     ("isolation.level",
-        ["", "isolation_level", "readUncommitted", "Consumer.IsolationLevel", "FetchIsolationLevel", "IsolationLevel", ""]),
+        ["", "isolation_level", "isolation_level", "readUncommitted", "Consumer.IsolationLevel", "FetchIsolationLevel", "IsolationLevel"]),
     ("linger.ms",
-        ["", "linger_ms", "messages per send()", "Producer.Flush.Frequency", "ProducerLinger", "BatchTimeout", ""]),
+        ["", "linger_ms", "linger_ms", "the number of messages per send()", "Producer.Flush.Frequency", "ProducerLinger", "BatchTimeout"]),
+    ("linger.ms and batch.size",
+        ["", "linger_ms and batch_size", "linger_ms and max_batch_size", "the number of messages per send()", "Producer.Flush.Frequency and Producer.Flush.Bytes", "ProducerLinger and ProducerBatchMaxBytes", "BatchTimeout, BatchSize and BatchBytes"]),
     ("max.partition.fetch.bytes",
-        ["", "max_partition_fetch_bytes", "maxBytesPerPartition", "Consumer.Fetch.Default", "FetchMaxPartitionBytes", "MaxBytes", ""]),
+        ["", "max_partition_fetch_bytes", "max_partition_fetch_bytes", "maxBytesPerPartition", "Consumer.Fetch.Default", "FetchMaxPartitionBytes", "MaxBytes"]),
     ("max.poll.interval.ms",
-        ["", "max_poll_interval_ms", "rebalanceTimeout", "Consumer.Group.Rebalance.Timeout", "RebalanceTimeout", "RebalanceTimeout", ""]),
+        ["", "max_poll_interval_ms", "max_poll_interval_ms", "rebalanceTimeout", "Consumer.Group.Rebalance.Timeout", "RebalanceTimeout", "RebalanceTimeout"]),
     ("max.request.size",
-        ["message.max.bytes", "max_request_size", "messages per send()", "Producer.MaxMessageBytes", "BrokerMaxWriteBytes", "BatchBytes", ""]),
+        ["message.max.bytes", "max_request_size", "max_request_size", "the number of messages per send()", "sarama.MaxRequestSize", "BrokerMaxWriteBytes", "BatchBytes"]),
     ("partition.assignment.strategy",
-        ["", "partition_assignment_strategy", "partitionAssigners", "Consumer.Group.Rebalance.GroupStrategies", "Balancers", "GroupBalancers", ""]),
+        ["", "partition_assignment_strategy", "partition_assignment_strategy", "partitionAssigners", "Consumer.Group.Rebalance.GroupStrategies", "Balancers", "GroupBalancers"]),
     ("receive.buffer.bytes",
-        ["socket.receive.buffer.bytes", "receive_buffer_bytes", "net.ipv4.tcp_rmem", "net.ipv4.tcp_rmem", "net.ipv4.tcp_rmem", "net.ipv4.tcp_rmem", "its receive buffer"]),
+        ["socket.receive.buffer.bytes", "receive_buffer_bytes", "net.ipv4.tcp_rmem", "net.ipv4.tcp_rmem", "net.ipv4.tcp_rmem", "net.ipv4.tcp_rmem", "net.ipv4.tcp_rmem"]),
     ("request.timeout.ms",
-        ["socket.timeout.ms", "request_timeout_ms", "requestTimeout", "Net.ReadTimeout", "RequestTimeoutOverhead", "ReadTimeout", ""]),
+        ["socket.timeout.ms", "request_timeout_ms", "request_timeout_ms", "requestTimeout", "Net.ReadTimeout", "RequestTimeoutOverhead", "Writer.WriteTimeout or ReaderConfig.ReadBatchTimeout"]),
     ("sasl.jaas.config",
-        ["sasl.username, sasl.password", "sasl_plain_username, sasl_plain_password", "sasl.username, sasl.password", "Net.SASL.User, Net.SASL.Password", "the option SASL", "SASLMechanism", "the SASL settings"]),
+        ["sasl.username, sasl.password", "sasl_plain_username, sasl_plain_password", "sasl_plain_username, sasl_plain_password", "sasl.username, sasl.password", "Net.SASL.User, Net.SASL.Password", "the option SASL", "Dialer.SASLMechanism or Transport.SASL"]),
     ("sasl.mechanism",
-        ["", "sasl_mechanism", "", "Net.SASL.Mechanism", "the option SASL", "SASLMechanism", ""]),
+        ["", "sasl_mechanism", "sasl_mechanism", "", "Net.SASL.Mechanism", "the option SASL", "Dialer.SASLMechanism or Transport.SASL"]),
     ("security.protocol",
-        ["", "security_protocol", "the options ssl and sasl", "Net.TLS and Net.SASL", "the options DialTLSConfig and SASL", "TLS and SASLMechanism", ""]),
+        ["", "security_protocol", "security_protocol", "the options ssl and sasl", "Net.TLS and Net.SASL", "the options DialTLSConfig and SASL", "TLS and SASL in the Dialer or Transport"]),
     ("send.buffer.bytes",
-        ["socket.send.buffer.bytes", "send_buffer_bytes", "net.ipv4.tcp_wmem", "net.ipv4.tcp_wmem", "net.ipv4.tcp_wmem", "net.ipv4.tcp_wmem", "its send buffer"]),
+        ["socket.send.buffer.bytes", "send_buffer_bytes", "net.ipv4.tcp_wmem", "net.ipv4.tcp_wmem", "net.ipv4.tcp_wmem", "net.ipv4.tcp_wmem", "net.ipv4.tcp_wmem"]),
     ("session.timeout.ms",
-        ["", "session_timeout_ms", "sessionTimeout", "Consumer.Group.Session.Timeout", "SessionTimeout", "SessionTimeout", ""]),
+        ["", "session_timeout_ms", "session_timeout_ms", "sessionTimeout", "Consumer.Group.Session.Timeout", "SessionTimeout", "SessionTimeout"]),
     ("transaction.timeout.ms",
-        ["", "transaction_timeout_ms", "transactionTimeout", "Producer.Transaction.Timeout", "TransactionTimeout", "", ""]),
+        ["", "transaction_timeout_ms", "transaction_timeout_ms", "transactionTimeout", "Producer.Transaction.Timeout", "TransactionTimeout", "TransactionTimeoutMs"]),
 ];
 
 /// The name in a Java client, and the equivalent settings of a node for its connections to controllers, and to other
@@ -74,7 +79,7 @@ const NODE_SETTINGS: [[&str; 3]; 4] = [
 /// The kind of program whose settings a text names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Audience {
-    /// An application with this library.
+    /// An application with this library, which is [`Library::Other`] if the capture does not show it.
     Client(Library),
     /// A node that connects to a controller.
     Node,
@@ -98,13 +103,26 @@ impl Audience {
             });
         match state.role_of(client) {
             ClientRole::Application if client.id.is_none() && may_be_controller => Audience::ClientOrNode,
-            ClientRole::Application => Audience::Client(state.library_of(client)),
+            ClientRole::Application => Audience::Client(state.shown_library_of(client).unwrap_or(Library::Other)),
             // Without a client id, this may be any program on the host of a node.
             ClientRole::Node if client.id.is_none() && !may_be_controller => Audience::DEFAULT,
             ClientRole::Node if !is_broker => Audience::Node,
             ClientRole::Node | ClientRole::Follower | ClientRole::Controller => Audience::InterBroker,
         }
     }
+
+    /// Whether the audience gets the names of the Java client, although it may have another library.
+    pub(crate) const fn has_unknown_library(self) -> bool {
+        matches!(self, Audience::Client(Library::Other))
+    }
+}
+
+/// The sentence after a remedy that names settings for an [unknown library](Audience::has_unknown_library).
+pub(crate) const JAVA_NAMES: &str = "Client settings have their Java names here";
+
+/// Whether a text of the plugin names a client setting.
+pub(crate) fn has_setting(text: &str) -> bool {
+    text.contains('`')
 }
 
 /// Writes a text of the plugin with the names that its audience knows.

@@ -445,13 +445,16 @@ impl State {
         Some(self.cluster_at(Endpoint::host_only(key.host)).node(id))
     }
 
-    /// The library of a client, according to its ApiVersions request or else its client id. If neither tells, it counts
-    /// as the Java client.
+    /// The library of a client. If the capture does not tell, it counts as the Java client.
     pub fn library_of(&self, client: ClientKey) -> Library {
+        self.shown_library_of(client).unwrap_or_default()
+    }
+
+    /// The library of a client, according to an ApiVersions request on any of its connections, or else to its client id.
+    /// Returns `None` if neither tells.
+    pub fn shown_library_of(&self, client: ClientKey) -> Option<Library> {
         let announced = self.clients.get(client).and_then(|client| client.library);
-        announced
-            .or_else(|| Library::detect(&self.names.bytes(client.id?)))
-            .unwrap_or_default()
+        announced.or_else(|| Library::detect(&self.names.bytes(client.id?)))
     }
 
     /// The most recent connections on which a client has sent workload requests, each with those requests.

@@ -52,6 +52,16 @@ impl AdvertisedListeners {
         self.brokers.get(&address).map(|(_, responses)| *responses)
     }
 
+    /// Whether FindCoordinator has returned an address, but no Metadata response has listed it.
+    pub fn is_only_coordinator(&self, address: Endpoint) -> bool {
+        self.brokers.get(&address).is_some() && !self.is_listed(address)
+    }
+
+    /// Whether a Metadata response has listed an address.
+    pub fn is_listed(&self, address: Endpoint) -> bool {
+        self.listings.get(&address).is_some()
+    }
+
     /// Whether any broker advertises `port`.
     pub(crate) fn has_port(&self, port: u16) -> bool {
         self.ports.get(&port).is_some()

@@ -5,8 +5,10 @@
 pub enum Library {
     /// librdkafka, and all that is built on it: kcat, and Confluent's clients for Python, Go, .NET and JavaScript.
     Librdkafka,
-    /// kafka-python and aiokafka.
-    Python,
+    /// kafka-python.
+    KafkaPython,
+    /// aiokafka, for Python.
+    Aiokafka,
     /// KafkaJS, for Node.js.
     KafkaJs,
     /// Sarama, for Go.
@@ -27,8 +29,8 @@ const MARKERS: [(&str, Library); 10] = [
     ("apache-kafka-java", Library::Java),
     ("rdkafka", Library::Librdkafka),
     ("confluent-kafka", Library::Librdkafka),
-    ("kafka-python", Library::Python),
-    ("aiokafka", Library::Python),
+    ("kafka-python", Library::KafkaPython),
+    ("aiokafka", Library::Aiokafka),
     ("kafkajs", Library::KafkaJs),
     ("sarama", Library::Sarama),
     ("segmentio", Library::KafkaGo),

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use foldhash::{HashMap, HashSet};
 use kraft_net::DnsKind;
+use kraft_protocol::schema::messages::METADATA_RESPONSE;
 use kraft_protocol::util::{Endpoint, FindingId, Name, NameKind, is_loopback};
 use kraft_protocol::views::{MetadataResponse, View};
 use kraft_state::facts::{BrokerAddress, BrokerList, ClientKey, metadata};
@@ -43,6 +44,11 @@ rules! {
 }
 
 const CHECK_NAMES: &str = "Check advertised.listeners on the brokers: clients must be able to resolve each name";
+
+/// Where to look if an address is only known from FindCoordinator. Kafka returns the same addresses there as in Metadata.
+pub(super) const CHECK_COORDINATOR_ADDRESS: &str = "No Metadata response in the capture lists this address. Compare it \
+    with the one that kafka-broker-api-versions.sh shows for that broker. If they differ, look for a proxy that does not \
+    rewrite FindCoordinator responses";
 
 /// Checks the addresses in a Metadata or FindCoordinator response.
 pub(super) fn on_addresses(context: &Context, out: &mut Recorder) {
@@ -245,6 +251,14 @@ fn unresolved_name(
     if is_unanswered {
         return None;
     }
+    if state.endpoints.advertised.is_only_coordinator(server) {
+        let cause = say!(
+            "FindCoordinator returns {address} for broker {id}, but DNS cannot resolve that name",
+            id,
+            address = server
+        );
+        return episode.because(ADVERTISED_NAME.says(cause, CHECK_COORDINATOR_ADDRESS));
+    }
     let cause = say!(
         "Broker {id} advertises {address}, which DNS cannot resolve",
         id,
@@ -315,20 +329,34 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
 
     let host = context.name(NameKind::Host, host);
     let address = Endpoint { host, port };
+    let is_in_metadata = facts.kind.id == METADATA_RESPONSE.id || context.state.endpoints.advertised.is_listed(address);
+    let (source, evidence) = if is_in_metadata {
+        (
+            say!("broker {id} advertises", id),
+            say!("Broker {id} advertises {address}", id, address),
+        )
+    } else {
+        (
+            say!("FindCoordinator returns for broker {id}", id),
+            say!("The coordinator is broker {id} at {address}", id, address),
+        )
+    };
     let text = say!(
-        "{who} got metadata from {server}, but was not seen using {address}, which broker {id} advertises",
+        "{who} got metadata from {server}, but was not seen using {address}, which {source}",
         who = the_client(facts.client),
         server = facts.server,
         address,
-        id
+        source = source.clone()
     );
-    let remedy = if is_own_host {
+    let remedy = if !is_in_metadata {
+        CHECK_COORDINATOR_ADDRESS
+    } else if is_own_host {
         "For a remote client, that is its own host or container: check advertised.listeners on the brokers"
     } else {
         "Check that the client can resolve this name, and check advertised.listeners on the brokers"
     };
     let mut failure = Failure::new(&NEVER_CONNECTS, facts.pdu_ref())
-        .shown_by(facts.pdu_ref(), say!("Broker {id} advertises {address}", id, address))
+        .shown_by(facts.pdu_ref(), evidence)
         .saying(text, remedy)
         .lasting(Persistence::Final);
     failure.attributes.server = Some(facts.server);
@@ -337,10 +365,10 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
         return None;
     }
     let cause = say!(
-        "{client} does not connect to {address}, which broker {id} advertises",
+        "{client} does not connect to {address}, which {source}",
         client = facts.client,
         address,
-        id
+        source
     );
     episode.because(ADVERTISED_NAME.says(cause.symptom(), remedy).once_per(host))
 }

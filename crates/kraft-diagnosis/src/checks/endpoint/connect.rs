@@ -6,6 +6,7 @@ use kraft_protocol::util::{Endpoint, Timestamp, is_loopback};
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS};
 use kraft_state::{AdvertisedBroker, BootstrapContact, Occurrences, ServerKind, is_ipv6};
 
+use super::addresses::CHECK_COORDINATOR_ADDRESS;
 use super::step::{CANNOT_CONNECT, Ending, FailedStep, Step};
 use crate::checks::context::{EventContext, NetworkEvent, SYNS, is_like_node};
 use crate::{Episode, Failure, FailureSink, Finding, LIKELY, Recorder, Sentence, rules, say};
@@ -29,19 +30,19 @@ rules! {
     /// Fires when a SYN gets a reset from a controller, or from an address that the port and the retry pattern suggest
     /// is one, and `controller_unreachable` does not apply. This is normal while a controller starts or restarts.
     cause CONNECTION_REFUSED = "connection_refused", Note, Sequence,
-        "Connection to a controller was refused", of_connection, observation;
+        "Connection to a controller port was refused", of_connection, observation;
     /// Fires when repeated connection attempts to a controller, or to an address that the port and the retry pattern
     /// suggest is one, are refused or unanswered for a sustained period. A controller that was stopped on purpose looks
     /// the same.
     cause CONTROLLER_UNREACHABLE = "controller_unreachable", Warn, Sequence,
-        "Controller refuses connections, or does not respond to them", of_connection, observation;
+        "Connections to a controller port are refused or unanswered", of_connection, observation;
 }
 
 /// Where to look if nothing has ever responded at the address of a controller.
 const CHECK_ADDRESS: &str = "Check this address in controller.quorum.voters or controller.quorum.bootstrap.servers";
 
-/// Where to look if the host of a controller refuses connections.
-const CHECK_LISTENER: &str = "Check that the controller is running, and that its listeners setting covers this \
+/// Where to look if a server that has never accepted a connection refuses them. Only its port suggests a controller.
+const CHECK_LISTENER: &str = "Check that the server is running, and that its listeners setting covers this \
     address: a listener on localhost cannot be reached at the host's other addresses, and vice versa. Also check \
     this address in controller.quorum.voters, controller.quorum.bootstrap.servers or advertised.listeners";
 /// The minimum number of refusals for a controller to count as unreachable. Kafka retries within a second.
@@ -239,6 +240,16 @@ fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occu
         let remedy = "Check whether that broker is down. If it is running, check the route to this address";
         return Some(BROKER_UNREACHABLE.says(cause, remedy));
     }
+    if state.endpoints.advertised.is_only_coordinator(server) {
+        let cause = say!(
+            "{server} {fails} clients, but FindCoordinator returns this address for {broker}",
+            server,
+            fails,
+            broker
+        );
+        let cause = if is_certain { cause } else { cause.likely() };
+        return Some(ADVERTISED_ADDRESS.says(cause, CHECK_COORDINATOR_ADDRESS));
+    }
     let advertises = if is_certain || id.is_some() {
         say!("advertises")
     } else {
@@ -275,8 +286,10 @@ fn controller(context: &EventContext, episode: &Episode) -> Option<Finding> {
         return None;
     }
     let cause = say!("{server} refused connections (RST)", server);
-    let remedy = if is_certain {
+    let remedy = if context.known_server().is_controller {
         "Check whether this controller was running at the time"
+    } else if is_certain {
+        "Check whether this server was running at the time"
     } else {
         CHECK_LISTENER
     };
@@ -343,12 +356,12 @@ fn controller_unreachable(context: &EventContext, kind: ServerKind, since: Times
         say!("Check that the server has this address, and that no firewall blocks this port")
     } else if !context.known_server().is_up {
         CHECK_LISTENER.into()
-    } else if context.has_other_controller_responded(since) {
+    } else if context.known_server().is_controller && context.has_other_controller_responded(since) {
         say!("Check whether it is down, and see its log. Another controller responds")
     } else {
         say!("Check whether it is down, and see its log")
     };
-    let cause = if is_refused && context.known_server().is_up {
+    let cause = if is_refused && context.known_server().is_controller {
         say!("Controller {server} {fails}", server, fails)
     } else {
         say!("{server} {fails}", server, fails)

@@ -188,7 +188,7 @@ fn queue(it: &Slow) -> Finding {
         each
     );
     let remedy = say!(
-        "Send fewer, larger requests: raise `linger.ms` and `batch.size`. If {service} per request is too slow, check {server} and its followers",
+        "Send fewer, larger requests: raise `linger.ms and batch.size`. If {service} per request is too slow, check {server} and its followers",
         service = Argument::Time(it.service),
         server = it.of.key.server
     );

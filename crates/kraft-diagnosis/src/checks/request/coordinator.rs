@@ -1,7 +1,10 @@
 //! The causes for clients that a coordinator cannot or will not serve.
 
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::schema::messages::FIND_COORDINATOR_RESPONSE;
+use kraft_protocol::schema::messages::{
+    CONSUMER_GROUP_HEARTBEAT_REQUEST, FIND_COORDINATOR_RESPONSE, JOIN_GROUP_REQUEST, SHARE_GROUP_HEARTBEAT_REQUEST,
+    STREAMS_GROUP_HEARTBEAT_REQUEST,
+};
 use kraft_protocol::util::NameKind;
 use kraft_state::Occurrences;
 use kraft_state::facts::group::DUPLICATE_INSTANCE_ERRORS;
@@ -46,6 +49,21 @@ const TOPICS: [(&str, &str); 3] = [
         "share.coordinator.state.topic.replication.factor and share.coordinator.state.topic.min.isr",
     ),
 ];
+
+/// The advice for a full group, by the key of the API with which members join it. Each type of group has its own limit.
+#[rustfmt::skip]
+const GROUP_LIMITS: [(i16, &str); 4] = [
+    (JOIN_GROUP_REQUEST.key, "Start fewer members, or raise group.max.size on the brokers"),
+    (CONSUMER_GROUP_HEARTBEAT_REQUEST.key, "Start fewer consumers, or raise group.consumer.max.size on the brokers"),
+    (SHARE_GROUP_HEARTBEAT_REQUEST.key, "Start fewer consumers, or raise group.share.max.size on the brokers"),
+    (STREAMS_GROUP_HEARTBEAT_REQUEST.key, "Start fewer stream threads, or raise group.streams.max.size on the brokers"),
+];
+
+/// The advice for `GROUP_MAX_SIZE_REACHED` in the response of an API. Returns `None` if no member joins with that API.
+pub(super) fn group_limit_advice(api: i16) -> Option<&'static str> {
+    let (_, advice) = GROUP_LIMITS.iter().find(|(key, _)| *key == api)?;
+    Some(advice)
+}
 
 /// The cause for a client that finds no coordinator because there are too few brokers for the internal topic. The error
 /// must have lasted: it is normal while the topic is being created on first use.

@@ -91,7 +91,7 @@ fn is_certain(lost: &LostRecords, client: ClientKey, state: &State) -> bool {
     let announced = state.clients.get(client).and_then(|client| client.library);
     let keeps_timestamps = matches!(
         announced,
-        Some(Library::Java | Library::Librdkafka | Library::Python | Library::FranzGo)
+        Some(Library::Java | Library::Librdkafka | Library::KafkaPython | Library::Aiokafka | Library::FranzGo)
     );
     is_final(lost.error) || keeps_timestamps
 }

@@ -226,7 +226,8 @@ fn login_refused(context: &Context) -> Finding {
     if let Some(late) = context.session.token_expired_for {
         return expired_token(&SASL_FAILED, late, place, context);
     }
-    if context.session.repeats_nonce {
+    let api_versions = context.session.api_versions.as_ref();
+    if context.session.repeats_nonce && api_versions.is_some_and(|offer| offer.is_kafka_4) {
         let (cause, remedy) = repeated_nonce(context);
         return SASL_FAILED.at(place, cause, remedy).once_per((key, "nonce"));
     }
@@ -254,36 +255,19 @@ fn login_refused(context: &Context) -> Finding {
     SASL_FAILED.at(place, cause, remedy).once_per(key)
 }
 
-/// The cause and the remedy for a client that repeats its SCRAM nonce. Kafka rejects that from 3.8.1 on, with the same
-/// message as for a wrong password. Older releases accept it.
+/// The cause and the remedy for a client that repeats its SCRAM nonce. Kafka 4 rejects that, with the same message as for a
+/// wrong password. Kafka 3.9.1 accepts it (`ScramSaslServer`).
 fn repeated_nonce(context: &Context) -> (Sentence, &'static str) {
     let who = context
         .session
         .user
         .map_or(say!("The client"), |user| say!("SASL user {user}", user));
-    if context
-        .session
-        .api_versions
-        .as_ref()
-        .is_some_and(|offer| offer.is_kafka_4)
-    {
-        (
-            say!(
-                "{who} failed to authenticate because its librdkafka repeats the SCRAM nonce",
-                who
-            ),
-            "Upgrade librdkafka to 2.6.1 or newer. The password may be right: Kafka 4 rejects this client with any password",
-        )
-    } else {
-        (
-            say!(
-                "{who} failed to authenticate: is the password wrong, or librdkafka too old?",
-                who
-            )
-            .symptom(),
-            "It repeats the SCRAM nonce, which Kafka rejects from 3.8.1 on: upgrade it to 2.6.1 or newer. Otherwise check user and password",
-        )
-    }
+    let cause = say!(
+        "{who} failed to authenticate because its librdkafka repeats the SCRAM nonce",
+        who
+    );
+    let remedy = "Upgrade librdkafka to 2.6.1 or newer. The password may be right: Kafka 4 rejects this client with any password";
+    (cause, remedy)
 }
 
 fn token_expired(context: &Context, out: &mut Recorder) {

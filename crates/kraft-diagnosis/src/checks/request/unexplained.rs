@@ -9,6 +9,7 @@ use kraft_state::facts::{ResponseError, TopicPartition};
 use kraft_state::thresholds::LATE_RESPONSE;
 use kraft_state::{BrokerStatus, State, UNKNOWN_TOPIC};
 
+use super::coordinator::group_limit_advice;
 use super::operations::purpose;
 use super::records::is_unverified_transaction;
 use super::topics::is_internal;
@@ -202,6 +203,7 @@ fn advice(api: i16, error: i64, target: Option<TopicPartition>, state: &State) -
     const REQUEST_TIMED_OUT: i64 = code("REQUEST_TIMED_OUT");
     const INVALID_UPDATE_VERSION: i64 = code("INVALID_UPDATE_VERSION");
     const REBALANCE_IN_PROGRESS: i64 = code("REBALANCE_IN_PROGRESS");
+    const GROUP_MAX_SIZE_REACHED: i64 = code("GROUP_MAX_SIZE_REACHED");
 
     match error {
         REQUEST_TIMED_OUT if [OFFSET_COMMIT_REQUEST.key, TXN_OFFSET_COMMIT_REQUEST.key].contains(&api) => {
@@ -214,6 +216,7 @@ fn advice(api: i16, error: i64, target: Option<TopicPartition>, state: &State) -
         REBALANCE_IN_PROGRESS if api == SYNC_GROUP_REQUEST.key => {
             "If no member has joined or left, check that the coordinator can write to __consumer_offsets"
         }
+        GROUP_MAX_SIZE_REACHED => group_limit_advice(api).unwrap_or(known(error).remedy),
 
         INVALID_UPDATE_VERSION if api == ALTER_PARTITION_REQUEST.key => {
             "The partition changed before the leader's request arrived. Look for a follower that keeps leaving the ISR"

@@ -22,6 +22,7 @@ mod recordings;
 mod remedies;
 mod request;
 mod rules;
+mod settings;
 
 use example::Example;
 use pair::Pair;
