@@ -180,7 +180,8 @@ fn tshark_narrows_a_report_like_the_command() {
 
     let filtered = tshark().run(&["-qr", &file, "-z", "kraft,report,ip.addr==10.20.0.12"]);
     assert!(
-        filtered.starts_with("No problems detected.\nThe display filter hides 2 problems.\n"),
+        filtered
+            .starts_with("No problems detected. The capture covers only 19 s.\nThe display filter hides 2 problems.\n"),
         "{filtered}"
     );
 

@@ -471,14 +471,18 @@ impl Sentence {
 
     /// Writes it for people. A sentence that is only likely always says so: at its [`Argument::Hedge`], or else at its start.
     pub fn write(&self, names: &NameTable, out: &mut impl TextSink) {
-        if self.certainty() == Certainty::Likely && self.find(&|value| matches!(value, Argument::Hedge)).is_none() {
-            out.text().push_str("Likely: ");
-        }
-        self.write_words(self.audience, true, names, out);
+        self.write_hedged(names, out);
         if self.may_misname_setting() {
             out.end_sentence();
             out.text().push_str(settings::JAVA_NAMES);
         }
+    }
+
+    fn write_hedged(&self, names: &NameTable, out: &mut impl TextSink) {
+        if self.certainty() == Certainty::Likely && self.find(&|value| matches!(value, Argument::Hedge)).is_none() {
+            out.text().push_str("Likely: ");
+        }
+        self.write_words(self.audience, true, names, out);
     }
 
     /// Whether it names a setting for a client whose library is unknown.
@@ -521,10 +525,12 @@ impl Sentence {
     }
 
     /// Appends the sentence to a previous one in `out`. An empty sentence adds nothing, not even a separator.
+    ///
+    /// Such lines have little room, so they do not say whose names the settings have.
     pub fn write_next(&self, names: &NameTable, out: &mut impl TextSink) {
         let end = out.end_sentence();
         let start = out.text().len();
-        self.write(names, out);
+        self.write_hedged(names, out);
         if out.text().len() == start {
             out.text().truncate(end);
         }

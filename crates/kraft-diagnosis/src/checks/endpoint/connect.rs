@@ -286,9 +286,7 @@ fn controller(context: &EventContext, episode: &Episode) -> Option<Finding> {
         return None;
     }
     let cause = say!("{server} refused connections (RST)", server);
-    let remedy = if context.known_server().is_controller {
-        "Check whether this controller was running at the time"
-    } else if is_certain {
+    let remedy = if is_certain {
         "Check whether this server was running at the time"
     } else {
         CHECK_LISTENER

@@ -483,8 +483,7 @@ fn unanswered_requests_are_a_note_unless_the_producer_goes_on() {
         .split_once("\n\nOverview")
         .expect("the report should have an overview");
     expect![[r#"
-        No problems detected.
-        The capture covers only 57.0 s. Some faults take a minute to show.
+        No problems detected. The capture covers only 57 s.
         Kafka, 2027-01-04 12:40:38 to 12:41:35 UTC: 1 client, 161 records produced, 0 consumed
         No producer, consumer, broker or quorum was last seen working, so their health is unknown.
 
