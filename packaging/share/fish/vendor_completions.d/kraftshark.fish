@@ -1,6 +1,6 @@
 # Print an optspec for argparse to handle cmd's options that are independent of any subcommand.
 function __fish_kraftshark_global_optspecs
-    string join \n json html mask table= q/quiet v/verbose check= allow= client= group= t/topic= verify port= controller-port= session-timeout= follow keys= topic-names= h/help V/version
+    string join \n json html mask table= q/quiet v/verbose check= allow= client= group= t/topic= verify no-verify port= controller-port= session-timeout= follow keys= topic-names= h/help V/version
 end
 
 function __fish_kraftshark_needs_command
@@ -56,7 +56,8 @@ complete -c kraftshark -n "not __fish_seen_subcommand_from report records messag
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s q -l quiet -d 'Print the default report without its tables and its timeline'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview. With --table: more columns'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l verify -d 'Decompress and check the records of every batch'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l verify -d 'Decompress and check the records of every batch (default)'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l follow -d 'Print each problem when it begins and when it ends; Ctrl+C prints the report'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s V -l version -d 'Print version'
@@ -100,7 +101,8 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l html -d
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s q -l quiet -d 'Print the default report without its tables and its timeline'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview. With --table: more columns'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l verify -d 'Decompress and check the records of every batch'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l verify -d 'Decompress and check the records of every batch (default)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l follow -d 'Print each problem when it begins and when it ends; Ctrl+C prints the report'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s t -l topic -d 'Print only the records of this topic, given by name or by id; repeatable' -r
@@ -139,7 +141,8 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l sessio
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keep-payloads -d 'Copy the packets as they are: with everybody\'s records and passwords, and with the TLS secrets'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l verify -d 'Decompress and check the records of every batch'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l verify -d 'Decompress and check the records of every batch (default)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l java-agent -d 'The agent that logs the TLS keys of a Java program' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l capture-filter -d 'The capture filter (BPF), in the syntax of tcpdump' -r
@@ -173,7 +176,8 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l html -
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s q -l quiet -d 'Print the default report without its tables and its timeline'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview. With --table: more columns'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l verify -d 'Decompress and check the records of every batch'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l verify -d 'Decompress and check the records of every batch (default)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l api -d 'The API of a response whose request is not in the input: a name such as Metadata, or an API key' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l api-version -d 'The API version of a response whose request is not in the input' -r
