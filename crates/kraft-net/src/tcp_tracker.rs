@@ -162,9 +162,6 @@ impl TcpTracker {
         let half = &mut self.halves[sender as usize];
         if header.is_rst {
             half.on_reset(header.seq);
-            for side in &mut self.sides {
-                side.data_after_reset = None;
-            }
         } else {
             if header.is_syn {
                 half.on_syn(header.payload_seq());
@@ -197,17 +194,23 @@ impl TcpTracker {
         if !analysis.is_old {
             analysis.event = self.event_of(header, flags_before, sender, analysis.payload.kind);
         }
-        // The server has responded to the previous SYN, if only for the earlier connection.
-        if analysis.event == Some(TcpEvent::SynRetransmitted) && std::mem::take(&mut self.has_reset_earlier) {
-            analysis.event = None;
-        }
-        if matches!(analysis.event, Some(TcpEvent::Syn | TcpEvent::SynRetransmitted)) {
-            self.syns = self.syns.saturating_add(1);
-        }
+        analysis.event = self.count_syn(analysis.event);
         if has_new_bytes && header.length > 0 && self.completeness & seen::RST != 0 {
             analysis.revokes_reset = self.on_data_after_reset(header, sender);
         }
         analysis
+    }
+
+    /// Counts a SYN, and returns the event that remains for the checks.
+    fn count_syn(&mut self, event: Option<TcpEvent>) -> Option<TcpEvent> {
+        // The server has responded to the previous SYN, if only for an earlier connection.
+        if event == Some(TcpEvent::SynRetransmitted) && std::mem::take(&mut self.has_reset_earlier) {
+            return None;
+        }
+        if matches!(event, Some(TcpEvent::Syn | TcpEvent::SynRetransmitted)) {
+            self.syns = self.syns.saturating_add(1);
+        }
+        event
     }
 
     /// Whether a segment between the SYN and the SYN-ACK belongs to an earlier connection with the same ports.
@@ -354,6 +357,9 @@ impl TcpTracker {
         }
         if header.is_rst {
             flags |= seen::RST;
+            for side in &mut self.sides {
+                side.data_after_reset = None;
+            }
         }
 
         let is_first_data = flags & !self.completeness & seen::DATA != 0;

@@ -21,7 +21,7 @@ use crate::checks::giving_up::ClientSuccesses;
 use crate::checks::words::{describe_shared_address, the_client};
 use crate::{
     Circumstance, Component, Detail, Episode, Failure, FailureSink, Finalizer, Finding, LIKELY, Persistence, Recorder,
-    any_of, rules, say,
+    Sentence, any_of, rules, say,
 };
 
 rules! {
@@ -330,17 +330,7 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
     let host = context.name(NameKind::Host, host);
     let address = Endpoint { host, port };
     let is_in_metadata = facts.kind.id == METADATA_RESPONSE.id || context.state.endpoints.advertised.is_listed(address);
-    let (source, evidence) = if is_in_metadata {
-        (
-            say!("broker {id} advertises", id),
-            say!("Broker {id} advertises {address}", id, address),
-        )
-    } else {
-        (
-            say!("FindCoordinator returns for broker {id}", id),
-            say!("The coordinator is broker {id} at {address}", id, address),
-        )
-    };
+    let (source, evidence) = describe_source(id, address, is_in_metadata);
     let text = say!(
         "{who} got metadata from {server}, but was not seen using {address}, which {source}",
         who = the_client(facts.client),
@@ -371,6 +361,17 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
         source
     );
     episode.because(ADVERTISED_NAME.says(cause.symptom(), remedy).once_per(host))
+}
+
+/// Where the address of a broker comes from: as the end of a relative clause, and as the text that cites the response.
+fn describe_source(id: i32, address: Endpoint, is_in_metadata: bool) -> (Sentence, Sentence) {
+    if is_in_metadata {
+        let evidence = say!("Broker {id} advertises {address}", id, address);
+        (say!("broker {id} advertises", id), evidence)
+    } else {
+        let evidence = say!("The coordinator is broker {id} at {address}", id, address);
+        (say!("FindCoordinator returns for broker {id}", id), evidence)
+    }
 }
 
 /// Whether a client keeps requesting the addresses of the brokers. If its connection attempts are not captured, only

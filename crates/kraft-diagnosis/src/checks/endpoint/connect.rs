@@ -241,12 +241,8 @@ fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occu
         return Some(BROKER_UNREACHABLE.says(cause, remedy));
     }
     if state.endpoints.advertised.is_only_coordinator(server) {
-        let cause = say!(
-            "{server} {fails} clients, but FindCoordinator returns this address for {broker}",
-            server,
-            fails,
-            broker
-        );
+        let source = say!("FindCoordinator returns this address for {broker}", broker);
+        let cause = say!("{server} {fails} clients, but {source}", server, fails, source);
         let cause = if is_certain { cause } else { cause.likely() };
         return Some(ADVERTISED_ADDRESS.says(cause, CHECK_COORDINATOR_ADDRESS));
     }
