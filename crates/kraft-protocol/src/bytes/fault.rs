@@ -501,6 +501,7 @@ const NOT_REASSEMBLED_TEXT: &str = "likely continues a message from an earlier s
 const NOT_IN_FIRST_PASS_TEXT: &str = "cannot be decoded: the first pass did not see these bytes as a message in this \
     frame. A read filter may have dropped a frame that they need: use a display \
     filter instead";
+const CONSUMER_PROTOCOL_TEXT: &str = "is invalid or cut off, so the subscription or assignment cannot be decoded";
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -559,9 +560,7 @@ impl fmt::Display for Fault {
                 f.write_str("does not begin with 1 like a metadata record: the record is not decoded")
             }
             Fault::CoordinatorRecord(mismatch) => mismatch.fmt(f),
-            Fault::ConsumerProtocol => {
-                f.write_str("is invalid or cut off, so the subscription or assignment cannot be decoded")
-            }
+            Fault::ConsumerProtocol => f.write_str(CONSUMER_PROTOCOL_TEXT),
             Fault::OtherProtocol => f.write_str("is not Kafka's protocol"),
             Fault::PartOfBatch { part } => part.fmt(f),
             Fault::TooManyValues { limit } => write!(f, "has more than {limit} values; the rest is not shown"),
