@@ -10,8 +10,11 @@ const BROKER: i64 = 4;
 const BROKER_LOGGER: i64 = 8;
 
 /// The broker configs that Kafka defines with another type than PASSWORD. `tools/schema/broker_configs.py` writes the file.
+pub(crate) const BROKER_CONFIGS: &str = include_str!("broker_configs.txt");
+
+/// The lines of [`BROKER_CONFIGS`].
 static PLAIN_BROKER_CONFIGS: LazyLock<HashSet<&[u8]>> =
-    LazyLock::new(|| include_str!("broker_configs.txt").lines().map(str::as_bytes).collect());
+    LazyLock::new(|| BROKER_CONFIGS.lines().map(str::as_bytes).collect());
 
 /// The configs of topics, groups and client metrics whose values are neither numbers nor booleans (Kafka's `LogConfig`,
 /// `GroupConfig` and `ClientMetricsConfigs`).
@@ -45,9 +48,16 @@ pub(crate) fn is_sensitive(resource_type: Option<i64>, name: &[u8]) -> bool {
     }
 }
 
-/// Whether a name or a value has something like `password=`, as it does after a typo in a list of configs.
+/// Whether a name or a value has a URL with credentials, or something like `password=`, as it does after a typo in a list of
+/// configs.
 pub(crate) fn assigns_secret(text: &[u8]) -> bool {
-    text.rsplit(|byte| *byte == b'=').skip(1).any(suggests_secret)
+    text.rsplit(|byte| *byte == b'=').skip(1).any(suggests_secret) || has_url_with_credentials(text)
+}
+
+/// Whether a text has something like `https://user:password@host`. A token may stand there without a user, and people do not
+/// escape the slashes and commas in a password, so any `@` after the scheme counts.
+fn has_url_with_credentials(text: &[u8]) -> bool {
+    memchr::memmem::find(text, b"://").is_some_and(|at| text[at..].contains(&b'@'))
 }
 
 /// The broker config that `listener.name.LISTENER.CONFIG` overrides for one listener; any other name is returned as it
@@ -131,6 +141,20 @@ mod tests {
             assert!(assigns_secret(text.as_bytes()), "{text}");
         }
         for text in ["ssl.key.password", "client_id=password", "RULE:^CN=(.*)$/$1/", ""] {
+            assert!(!assigns_secret(text.as_bytes()), "{text}");
+        }
+    }
+
+    #[test]
+    fn credentials_in_a_url_count() {
+        for text in [
+            "https://svc:pw@idp/keys",
+            "a://x,b://token@host",
+            "s3://id:p/w,d@bucket",
+        ] {
+            assert!(assigns_secret(text.as_bytes()), "{text}");
+        }
+        for text in ["https://idp:8443/keys", "1@controller-1:9093", "PLAINTEXT://:9092"] {
             assert!(!assigns_secret(text.as_bytes()), "{text}");
         }
     }
