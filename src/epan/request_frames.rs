@@ -12,7 +12,6 @@ use std::ops::Range;
 use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_net::{Side, TcpHeader, TrackedSegment, seq_distance};
 use kraft_protocol::bytes::{Tape, contains_hidden};
-use kraft_protocol::decode::connect;
 use kraft_protocol::redact::has_long_tail;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::util::{ConnectionId, Direction};
@@ -162,14 +161,13 @@ impl RequestFrames {
     }
 }
 
-/// Whether a PDU is a request that has no secret, and no unread bytes in a place that can have one.
+/// Whether a PDU is a request that has no records, no secret, and no unread bytes in a place that can have one.
 fn is_harmless_request(request: &Dissection, pdu: &Pdu, tape: &Tape) -> bool {
     if request.direction != Direction::Request || request.is_malformed || has_long_tail(tape) {
         return false;
     }
-    // Its records are usually not decoded in the first pass.
     if request.api.is_some_and(|(key, _)| key == PRODUCE_REQUEST.key) {
-        return !connect::may_contain_secret(pdu.captured);
+        return false;
     }
     let is_read = request.body.is_some() && tape.stop().is_none();
     let mut parts = tape.nodes(pdu.captured).fields();

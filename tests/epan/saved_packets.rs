@@ -1,16 +1,36 @@
-//! Tests that a saved response brings its request along, unless that has a secret.
+//! Tests that a saved response brings its request along, unless that has records or a secret.
 
 use std::fs;
 use std::path::Path;
 
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
+use kafka_protocol::messages::{MetadataRequest, MetadataResponse, RequestHeader, ResponseHeader, TopicName};
 use kraft::{NotReadReason, Verdict};
-use kraft_testing::batches::{batch, keyed_record};
+use kraft_testing::batches::{batch, record};
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::produce;
 use kraft_testing::secret_configs::{PASSWORD, alter_configs, with_unknown_version};
 
 use super::report::of_both_hosts;
 use crate::harness::tshark::tshark;
+
+/// A Metadata request for a topic whose name has this many bytes.
+fn metadata(id: i32, bytes: usize) -> Vec<u8> {
+    let header = RequestHeader::default()
+        .with_request_api_key(3)
+        .with_request_api_version(9);
+    let topic = MetadataRequestTopic::default().with_name(Some(TopicName("t".repeat(bytes).into())));
+    let body = MetadataRequest::default().with_topics(Some(vec![topic]));
+    produce::framed(&header.with_correlation_id(id), &body, 9)
+}
+
+/// A Metadata response with TOPIC_AUTHORIZATION_FAILED.
+fn denial(id: i32) -> Vec<u8> {
+    let topic = MetadataResponseTopic::default().with_error_code(29);
+    let body = MetadataResponse::default().with_topics(vec![topic]);
+    produce::framed(&ResponseHeader::default().with_correlation_id(id), &body, 9)
+}
 
 /// Saves the packets that the options select, and returns the path of the result.
 fn save(file: &str, name: &str, options: &[&str]) -> String {
@@ -32,23 +52,24 @@ fn list(file: &str, filter: &str) -> String {
     ])
 }
 
-/// Sends the segments, and a Produce response with the correlation id 1. Returns the file in which that response is saved.
+/// Sends the segments, and a Metadata response with the correlation id 1. Returns the file in which that response is saved.
 fn save_response_to(name: &str, segments: &[&[u8]]) -> String {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(40_000, 9092);
     for segment in segments {
         writer.send(&mut connection, End::Client, segment);
     }
-    let response = writer.send(&mut connection, End::Server, &produce::result(9, 1, 29, -1));
+    let response = writer.send(&mut connection, End::Server, &denial(1));
     let file = tshark().write(&format!("saved-{name}.pcap"), &writer.finish());
     save(&file, name, &["-Y", &format!("frame.number == {response}")])
 }
 
 #[test]
-fn saved_errors_can_be_read_again() {
+fn saved_errors_can_be_read_again_unless_their_request_has_records() {
     let file = tshark().readable_copy(Path::new("captures/records/shop.pcap"));
-    let errors = list(&file, "kraft.error");
-    assert_eq!(errors.lines().count(), 7);
+    assert_eq!(list(&file, "kraft.error").lines().count(), 7);
+    let errors = list(&file, "kraft.error and kraft.api_key != 0");
+    assert!((1..7).contains(&errors.lines().count()), "{errors}");
     assert_eq!(list(&save(&file, "errors", &["-Ykraft.error"]), "kraft.error"), errors);
     // A read filter renumbers the frames.
     assert_eq!(
@@ -62,7 +83,7 @@ fn saved_errors_can_be_read_again() {
 
 #[test]
 fn all_segments_of_the_request_are_saved_and_no_others() {
-    let [earlier, request] = [0, 1].map(|id| produce::request(9, id, "web", 3000));
+    let [earlier, request] = [0, 1].map(|id| metadata(id, 3000));
     let saved = save_response_to(
         "segments",
         &[
@@ -83,13 +104,12 @@ fn all_segments_of_the_request_are_saved_and_no_others() {
 }
 
 #[test]
-fn a_frame_with_a_secret_is_not_saved() {
-    let request = produce::request(9, 1, "web", 100);
+fn a_frame_with_a_secret_or_a_record_is_not_saved() {
+    let request = metadata(1, 100);
     let mut other = alter_configs(1);
     // Its correlation id.
     other[11] = 2;
-    let config = format!(r#"{{"properties":{{"password":"{PASSWORD}"}}}}"#);
-    let of_connect = batch(0, 0, &[keyed_record(b"connector-db", config.as_bytes())]);
+    let records = batch(0, 0, &[record(0, PASSWORD.as_bytes())]);
     // The size of a request is too large, so that it swallows the next one.
     let mut swallowing = [&request[..], &other].concat();
     let size = swallowing.len() as u32 - 4;
@@ -98,7 +118,7 @@ fn a_frame_with_a_secret_is_not_saved() {
         ("swallowed", &[&swallowing]),
         ("config", &[&alter_configs(1)]),
         ("unknown", &[&with_unknown_version()]),
-        ("connect", &[&produce::request_with_batches(9, 1, "worker", of_connect)]),
+        ("record", &[&produce::request_with_batches(9, 1, "web", records)]),
         ("before", &[&[&other, &request[..50]].concat(), &request[50..]]),
         ("after", &[&[&request[..], &other].concat()]),
         ("unfinished", &[&[&request, &other[..other.len() - 1]].concat()]),
@@ -110,14 +130,14 @@ fn a_frame_with_a_secret_is_not_saved() {
     }
 }
 
-/// A request with a password in its second segment, and then a Produce request that fails. `is_reordered` swaps the segments.
+/// A request with a password in its second segment, and then a Metadata request that fails. `is_reordered` swaps the segments.
 fn password_before_error(is_reordered: bool) -> Vec<u8> {
     let secret = alter_configs(1);
     let (first, second) = secret.split_at(60);
     assert!(String::from_utf8_lossy(second).contains(PASSWORD));
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(40_000, 9092);
-    writer.send(&mut connection, End::Client, &produce::request(9, 0, "web", 10));
+    writer.send(&mut connection, End::Client, &metadata(0, 10));
     if is_reordered {
         connection.lose(End::Client, first.len());
         writer.send(&mut connection, End::Client, second);
@@ -128,8 +148,8 @@ fn password_before_error(is_reordered: bool) -> Vec<u8> {
         writer.send(&mut connection, End::Client, second);
     }
     for id in 2..5 {
-        writer.send(&mut connection, End::Client, &produce::request(9, id, "web", 10));
-        writer.send(&mut connection, End::Server, &produce::result(9, id, 29, -1));
+        writer.send(&mut connection, End::Client, &metadata(id, 10));
+        writer.send(&mut connection, End::Server, &denial(id));
     }
     writer.finish()
 }
@@ -154,17 +174,17 @@ fn a_segment_that_tcp_does_not_pass_on_is_not_taken_for_a_part_of_the_next_reque
 #[test]
 fn many_responses_do_not_each_depend_on_many_frames() {
     let saved_frames = |segments: usize, requests: i32| {
-        let large = produce::request(9, 0, "web", 1000);
+        let large = metadata(0, 1000);
         let (start, end) = large.split_at(10 * (segments - 1));
         let mut writer = CaptureWriter::new();
         let mut connection = writer.open(40_000, 9092);
-        writer.send(&mut connection, End::Client, &produce::request(9, 99, "web", 10));
+        writer.send(&mut connection, End::Client, &metadata(99, 10));
         for segment in start.chunks(10) {
             writer.send(&mut connection, End::Client, segment);
         }
-        let small = (1..requests).flat_map(|id| produce::request(9, id, "web", 10));
+        let small = (1..requests).flat_map(|id| metadata(id, 10));
         writer.send(&mut connection, End::Client, &[end.to_vec(), small.collect()].concat());
-        let response = writer.send(&mut connection, End::Server, &produce::result(9, 1, 29, -1));
+        let response = writer.send(&mut connection, End::Server, &denial(1));
         let file = tshark().write("saved-many.pcap", &writer.finish());
         let saved = save(&file, "many", &["-Y", &format!("frame.number == {response}")]);
         list(&saved, "frame").lines().count()

@@ -79,7 +79,7 @@ pub fn is_secret(key: &[u8], bytes: &[u8]) -> bool {
 }
 
 /// Whether bytes that could not be decoded may contain a record with a secret.
-pub fn may_contain_secret(bytes: &[u8]) -> bool {
+pub(super) fn may_contain_secret(bytes: &[u8]) -> bool {
     contains(bytes, CONFIG_SIGNATURE) || contains(bytes, SESSION_KEY)
 }
 
