@@ -401,6 +401,7 @@ class Window(unittest.TestCase):
             self.assertIn("node.id 1: host-1:19092 and host-1:19094", page)
             self.assertNotIn("127.0.0.1", page)
             self.assertNotIn("duplicate.pcap", page)
+            self.assertEqual((self.home / name).stat().st_mode & 0o077, 0)
         # The name that the dialog offers is taken meanwhile.
         self.click("Save HTML")
         self.press("Save the report", "shift")

@@ -160,5 +160,9 @@ fn is_same_entry(first: &Entry, second: &Entry) -> bool {
 fn write_html_file(report: &Report, path: &str, capture: Option<&Path>) -> io::Result<()> {
     let mut html = Vec::new();
     report.write_html_with_files(capture.as_slice(), &mut html)?;
-    File::create_new(path)?.write_all(&html)
+    let mut options = File::options();
+    // The page has names and addresses, and the home folder may be readable for everybody.
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    options.write(true).create_new(true).open(path)?.write_all(&html)
 }
