@@ -1,14 +1,15 @@
 //! Tests `kraftshark extract`.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
 
 use expect_test::expect;
 use kafka_protocol::messages::{RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslAuthenticateResponse};
-use kraft::ExtractTarget;
+use kraft::{ExtractTarget, Reader};
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::list_folder;
-use kraft_testing::extracts::{extract, of_client};
+use kraft_testing::extracts::{extract_with, of_client};
 use kraft_testing::files::empty_folder;
 use kraft_testing::frames::{frames, pcap};
 use kraft_testing::produce;
@@ -16,14 +17,14 @@ use kraft_testing::scenes::producers::{TOPIC_AUTHORIZATION_FAILED, three_produce
 
 use crate::harness::command::{run, run_with_input};
 #[cfg(unix)]
-use crate::harness::command::{send_signal, start, wait_for};
+use crate::harness::command::{send_signal, start};
 
 const SHOP: &str = "captures/records/shop.pcap";
 
 #[test]
 fn a_connection_that_names_the_topic_ids_of_a_client_is_kept() {
     // A follower never asks for the names.
-    let (_, bytes, written) = extract(SHOP, &of_client("broker-1-fetcher-0"));
+    let (_, bytes, written) = extract_with(Reader::new().keep_names(), SHOP, &of_client("broker-1-fetcher-0"));
     let lines = run_with_input(&["messages", "--api", "Fetch", "-"], &bytes).stdout;
     assert!(lines.contains(r#""topic_name":"stock""#), "{lines}");
     assert!(written.problems.is_empty() && written.not_read.is_empty(), "{written}");
@@ -106,19 +107,25 @@ fn extract_users(test: &str, options: &[&str]) -> (String, usize) {
 fn the_command_says_what_is_left_and_lists_the_users() {
     let (stderr, passwords) = extract_users("extract-users", &[]);
     expect![[r#"
+    "#]]
+    .assert_eq(&stderr);
+    assert_eq!(passwords, 0);
+
+    let (stderr, passwords) = extract_users("extract-users", &["--keep-names"]);
+    expect![[r#"
         kraftshark: Records and credentials are overwritten. The file still has addresses, the names of hosts, topics, groups, clients and users, the servers' error messages, certificates, and lengths.
         kraftshark: SASL users in the file: "ann", "bob", "cyd", "dan".
     "#]].assert_eq(&stderr);
     assert_eq!(passwords, 0);
 
-    let (stderr, passwords) = extract_users("extract-users", &["--problem", "1"]);
+    let (stderr, passwords) = extract_users("extract-users", &["--keep-names", "--problem", "1"]);
     expect![[r#"
         kraftshark: Records and credentials are overwritten. The file still has addresses, the names of hosts, topics, groups, clients and users, the servers' error messages, certificates, and lengths.
         kraftshark: SASL users in the file: "ann", "bob".
     "#]].assert_eq(&stderr);
     assert_eq!(passwords, 0);
 
-    let (stderr, passwords) = extract_users("extract-users", &["--client", "shop"]);
+    let (stderr, passwords) = extract_users("extract-users", &["--keep-names", "--client", "shop"]);
     expect![[r#"
         kraftshark: Records and credentials are overwritten. The file still has addresses, the names of hosts, topics, groups, clients and users, the servers' error messages, certificates, and lengths.
         kraftshark: SASL users in the file: "cyd", "dan".
@@ -180,26 +187,48 @@ fn a_full_disk_is_named_and_leaves_no_file() {
 
 #[cfg(unix)]
 #[test]
-fn an_interrupted_command_leaves_no_file() {
-    // The command has created its temporary file when it opens the key log, which makes it wait.
+fn a_signal_ends_the_wait_for_a_pipe_and_leaves_no_file() {
     let keys = empty_folder("extract-interrupted-keys").join("keys");
     let made = std::process::Command::new("mkfifo").arg(&keys).status();
     assert!(made.expect("mkfifo is installed").success());
     let folder = empty_folder("extract-interrupted");
     let [out, key_log] = [&folder.join("out.pcapng"), &keys].map(|path| path.display().to_string());
 
-    let child = start(&["extract", "--keys", &key_log, SHOP, "-w", &out]);
-    let pipe = fs::File::create(&keys).expect("the command opens the other end");
-    assert_eq!(list_folder(&folder).len(), 1);
-    assert!(send_signal(child.id(), "INT"));
-    drop(pipe);
+    let mut child = start(&["extract", "--keys", &key_log, SHOP, "-w", &out]);
+    let _pipe = fs::File::create(&keys).expect("the command opens the other end");
+    assert!(send_signal(child.id(), "TERM"));
 
-    let outcome = wait_for(child);
-    assert!(
-        outcome.status == 2 && outcome.stderr.contains("interrupted"),
-        "{outcome:?}"
-    );
+    assert!(!child.wait().expect("it has started").success());
     assert_eq!(list_folder(&folder).len(), 0);
+}
+
+#[test]
+fn the_name_map_is_private_and_explains_the_report_of_the_extract() {
+    let folder = empty_folder("extract-name-map");
+    let [out, map] = ["out.pcapng", "names.json"].map(|name| folder.join(name).display().to_string());
+    let capture = "captures/faults/limit-lowered.pcap.zst";
+    let outcome = run(&["extract", "--name-map", &map, capture, "-w", &out]);
+    assert!(outcome.stderr.contains("Do not send that file"), "{outcome:?}");
+
+    let names: BTreeMap<String, String> =
+        serde_json::from_slice(&fs::read(&map).expect("the map was written")).expect("it is JSON");
+    let report = kraft::report(&out).expect("the extract is a capture");
+    let words = report.problems[0].text.split(' ');
+    let words = words.map(|word| names.get(word).map_or(word, String::as_str));
+    assert_eq!(
+        Vec::from_iter(words).join(" "),
+        "A batch from basket is too large for topic carts"
+    );
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::PermissionsExt;
+        assert_eq!(fs::metadata(&map).expect("it exists").permissions().mode() & 0o077, 0);
+    }
+
+    fs::remove_file(&out).expect("the folder is writable");
+    let again = run(&["extract", "--name-map", &map, capture, "-w", &out]);
+    assert!(again.status == 2 && again.stderr.contains("exists"), "{again:?}");
+    assert_eq!(list_folder(&folder).len(), 1);
 }
 
 #[test]
@@ -216,7 +245,7 @@ fn an_extract_has_no_lookups_of_other_names() {
     let path = empty_folder("extract-lookups").join("in.pcap");
     fs::write(&path, &input).expect("the folder is writable");
 
-    let (extract, bytes, written) = extract(&path, &ExtractTarget::Problem(1));
+    let (extract, bytes, written) = extract_with(Reader::new().keep_names(), &path, &ExtractTarget::Problem(1));
 
     assert_eq!(extract.differences(&written), [""; 0]);
     assert_eq!(

@@ -1,5 +1,6 @@
 //! Extracts connections from a capture, and looks for secrets in the result.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use kraft_capture::{Extract, ExtractTarget, Reader, report_from};
@@ -37,24 +38,47 @@ pub fn of_client(client: &str) -> ExtractTarget {
 
 /// Both kinds of extract of a whole capture. A search for a leak only proves something if it succeeds in the copy.
 pub struct BothExtracts {
-    /// The default.
+    /// The result without `--keep-payloads`.
     pub redacted: Vec<u8>,
     /// The result with `--keep-payloads`.
     pub copied: Vec<u8>,
+    /// The real names for those in `redacted`.
+    pub name_map: BTreeMap<String, String>,
 }
 
 impl BothExtracts {
-    /// Extracts all frames of a capture in memory.
+    /// Extracts all of a capture in memory.
     pub fn of(capture: &[u8]) -> BothExtracts {
+        BothExtracts::with(Reader::new(), capture)
+    }
+
+    /// Like [`of`](BothExtracts::of), but the redacted file keeps its names and addresses.
+    pub fn with_names(capture: &[u8]) -> BothExtracts {
+        BothExtracts::with(Reader::new().keep_names(), capture)
+    }
+
+    fn with(redacting: Reader, capture: &[u8]) -> BothExtracts {
         let file = tempfile::NamedTempFile::new().expect("a temporary file can be made");
         std::fs::write(&file, capture).expect("a temporary file can be written");
-        let [redacted, copied] = [Reader::new(), Reader::new().keep_payloads()].map(|reader| {
+        let [(redacted, name_map), (copied, _)] = [redacting, Reader::new().keep_payloads()].map(|reader| {
             let mut bytes = Vec::new();
             let extract = reader.file(&file).extract(&ExtractTarget::All, &mut bytes);
-            extract.expect("it is a capture");
-            bytes
+            (bytes, extract.expect("it is a capture").name_map)
         });
-        BothExtracts { redacted, copied }
+        BothExtracts {
+            redacted,
+            copied,
+            name_map,
+        }
+    }
+
+    /// What the redacted file has instead of a name or an address.
+    #[track_caller]
+    pub fn made_up(&self, original: &str) -> &str {
+        let found = self.name_map.iter().find(|(_, real)| *real == original);
+        found
+            .unwrap_or_else(|| panic!("{original} is not in {:?}", self.name_map))
+            .0
     }
 
     /// Asserts that only the copy has these bytes.

@@ -7,7 +7,7 @@ pub(crate) const NANOS_PER_SECOND: u32 = 1_000_000_000;
 
 /// A packet as it is stored in a capture file.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Packet<'a> {
+pub struct Packet<'a> {
     /// The link type, which determines the first header.
     pub(crate) link: DataLink,
     /// When the packet was captured.

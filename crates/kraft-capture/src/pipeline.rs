@@ -85,6 +85,7 @@ impl<O: PduObserver> Pipeline<'_, O> {
                     self.processor.on_missing_file(packet.time);
                 }
                 let time = packet.time;
+                self.processor.sink.observer.on_packet(&packet);
                 self.processor.process(&packet, point);
                 if std::mem::take(&mut self.captures.points.has_changed) {
                     self.processor.on_points_changed(&self.captures.points);

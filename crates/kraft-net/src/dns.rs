@@ -98,24 +98,6 @@ impl DnsMessage {
         }
         Some(DnsMessage { name, kind, addresses })
     }
-
-    /// The number of bytes at the start of a message that are an address lookup: the header, the question, and the first
-    /// answers as long as they are addresses or aliases. Returns 0 for a message that [`parse`](DnsMessage::parse) rejects.
-    pub fn lookup_length(message: &[u8]) -> usize {
-        const TYPE_CNAME: [u8; 2] = [0, 5];
-        /// The length of the first label, the empty label at the end, the type and the class.
-        const AROUND_NAME: usize = 6;
-
-        let Some(parsed) = DnsMessage::parse(message) else {
-            return 0;
-        };
-        let mut length = message.len().min(HEADER_LENGTH + parsed.name.len() + AROUND_NAME);
-        let mut records = &message[length..];
-        while let Some((TYPE_A | TYPE_AAAA | TYPE_CNAME, _)) = next_record(&mut records) {
-            length = message.len() - records.len();
-        }
-        length
-    }
 }
 
 /// Takes the type and the data of the next resource record. Returns `None` if it is cut off.

@@ -19,6 +19,7 @@ mod hex;
 mod messages;
 mod pipe;
 mod printed;
+mod private_file;
 mod progress;
 mod records;
 mod report;

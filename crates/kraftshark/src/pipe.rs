@@ -48,7 +48,14 @@ pub(crate) fn defer_interrupts() -> io::Result<()> {
     for signal in interrupts() {
         flag::register(signal, Arc::clone(&IS_INTERRUPTED))?;
     }
-    // A write beyond `ulimit -f` then fails as on a full disk.
+    survive_size_limit()
+}
+
+/// Lets a write beyond `ulimit -f` fail as on a full disk.
+///
+/// # Errors
+/// If the signal handler cannot be installed.
+pub(crate) fn survive_size_limit() -> io::Result<()> {
     #[cfg(unix)]
     flag::register(consts::SIGXFSZ, Arc::default())?;
     Ok(())

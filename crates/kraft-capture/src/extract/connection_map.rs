@@ -14,8 +14,8 @@ use kraft_report::TappedPdu;
 use kraft_state::State;
 use kraft_state::facts::{ClientKey, metadata};
 
-use super::dissect::FrameContent;
-use super::redact::FlowId;
+use crate::dissect::FrameContent;
+use crate::redact::FlowId;
 
 /// The maximum number of pairs of a client and a topic id. Beyond it, an extract may have more connections than it needs,
 /// or lack the name of a topic.
@@ -38,6 +38,10 @@ pub(crate) struct ConnectionMap {
     /// A stream index for the DNS messages of each host about each name, so that they can be selected like a connection.
     /// These indexes count down from `u32::MAX`.
     lookups: HashMap<(IpAddr, Vec<u8>), u32>,
+    /// The names that DNS has resolved to each address.
+    resolved: HashSet<(IpAddr, Vec<u8>)>,
+    /// The connections with a PDU.
+    dissected: HashSet<u32>,
     /// The index of the newest connection.
     newest: Option<u32>,
     /// The clients on each connection.
@@ -82,6 +86,9 @@ impl ConnectionMap {
         } else {
             receiver
         };
+        let answers = message.addresses.iter();
+        self.resolved
+            .extend(answers.map(|address| (*address, message.name.clone())));
         let unused = u32::MAX - self.lookups.len() as u32;
         let stream = *self.lookups.entry((querier, message.name)).or_insert(unused);
         self.set_flow(
@@ -117,6 +124,11 @@ impl ConnectionMap {
 
     fn stream_of(&self, frame: u32) -> Option<u32> {
         Some(self.flow_of(frame)?.stream)
+    }
+
+    /// Notes that a frame has a PDU.
+    pub(crate) fn add_kafka_frame(&mut self, frame: u32) {
+        self.dissected.extend(self.stream_of(frame));
     }
 
     /// Notes the user in the SASL token of a PDU, if it has one.
@@ -216,12 +228,7 @@ impl ConnectionMap {
 
     /// Selects the lookups of some lowercase names, with any search domain, by the hosts of the selected connections.
     pub(crate) fn add_lookups(&self, selected: &mut StreamSet, names: &HashSet<Vec<u8>>) {
-        let mut hosts = HashSet::default();
-        for ((host, _), streams) in &self.paths {
-            if streams.iter().any(|stream| selected.contains(stream)) {
-                hosts.insert(host);
-            }
-        }
+        let hosts = self.client_hosts(selected);
         for ((querier, name), stream) in &self.lookups {
             let is_of_host = querier.is_loopback() || hosts.contains(querier);
             if is_of_host && without_search_domains(name).any(|name| names.contains(name)) {
@@ -230,19 +237,52 @@ impl ConnectionMap {
         }
     }
 
-    /// The users on each of these connections that has a SASL token.
-    pub(crate) fn sasl_users_of<'a>(&'a self, streams: &StreamSet) -> impl Iterator<Item = &'a BTreeSet<String>> {
-        streams.iter().filter_map(|stream| self.sasl_users.get(stream))
+    /// The client's host and the server of each of some connections.
+    fn ends_of(&self, selected: &StreamSet) -> impl Iterator<Item = (IpAddr, SocketAddr)> {
+        let paths = self.paths.iter();
+        let used = paths.filter(|(_, streams)| streams.iter().any(|stream| selected.contains(stream)));
+        used.map(|(ends, _)| *ends)
     }
 
-    /// Selects all TCP connections.
-    pub(crate) fn add_all(&self, selected: &mut StreamSet) {
-        selected.extend(self.paths.values().flatten());
+    /// The hosts that have opened some connections.
+    pub(crate) fn client_hosts(&self, selected: &StreamSet) -> HashSet<IpAddr> {
+        self.ends_of(selected).map(|(host, _)| host).collect()
     }
 
-    /// The number of TCP connections in a set.
-    pub(crate) fn count_connections(&self, streams: &StreamSet) -> usize {
-        streams.iter().filter(|stream| Some(**stream) <= self.newest).count()
+    /// The lowercase names that DNS has resolved to the servers of some connections.
+    pub(crate) fn names_of_servers(&self, selected: &StreamSet) -> Vec<Vec<u8>> {
+        let servers = HashSet::from_iter(self.ends_of(selected).map(|(_, server)| server.ip()));
+        let answers = self.resolved.iter().filter(|(address, _)| servers.contains(address));
+        answers.map(|(_, name)| name.clone()).collect()
+    }
+
+    /// Selects the connections from some hosts to the servers that are Kafka's, or to which the host has sent a PDU.
+    pub(crate) fn add_paths(
+        &self,
+        selected: &mut StreamSet,
+        is_wanted: impl Fn(IpAddr) -> bool,
+        is_kafka: impl Fn(SocketAddr) -> bool,
+    ) {
+        for ((host, server), streams) in &self.paths {
+            if is_wanted(*host) && (is_kafka(*server) || streams.iter().any(|stream| self.dissected.contains(stream))) {
+                selected.extend(streams);
+            }
+        }
+    }
+
+    /// The users on each selected connection that has a SASL token.
+    pub(crate) fn sasl_users_of(&self, is_selected: impl Fn(u32) -> bool) -> impl Iterator<Item = &BTreeSet<String>> {
+        let selected = self.sasl_users.iter().filter(move |(stream, _)| is_selected(**stream));
+        selected.map(|(_, users)| users)
+    }
+
+    /// The number of TCP connections that are selected.
+    pub(crate) fn count_connections(&self, is_selected: impl Fn(u32) -> bool) -> usize {
+        self.paths
+            .values()
+            .flatten()
+            .filter(|stream| is_selected(**stream))
+            .count()
     }
 
     /// For each topic id that the selected clients use without ever receiving its name, selects a connection that has

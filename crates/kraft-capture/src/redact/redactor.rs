@@ -8,10 +8,10 @@ use kraft_analysis::{Dissection, Pdu};
 use kraft_net::tls::{RECORD_HEADER_LENGTH, starts_with_application_data};
 use kraft_net::{HEADER_TO_CLIENT_ID, RequestLikelihood, SIZE_PREFIX_LENGTH, is_kerberos_token, request_likelihood};
 use kraft_protocol::bytes::Tape;
-use kraft_protocol::redact::{CleanCopy, FILLER, MessageCleaner, has_long_tail};
+use kraft_protocol::redact::{CleanCopy, FILLER, MessageCleaner, Pseudonyms, has_long_tail};
 
 use super::frame::FrameCleaner;
-use super::handshake::{self, MessageRest};
+use super::handshake::{self, UnfinishedMessage};
 use super::signatures;
 use super::spool::{FlowCursor, FlowId, SpoolWriter, StreamPlace};
 use crate::tls::Seal;
@@ -59,17 +59,19 @@ pub struct Redactor {
     pub(crate) messages: MessageCleaner,
     decrypted: HashMap<FlowId, DecryptedFlow>,
     /// The handshake messages that continue in the record at a place.
-    continued: HashMap<StreamPlace, MessageRest>,
+    continued: HashMap<StreamPlace, UnfinishedMessage>,
     /// The clean bytes that were made last.
     buffer: Vec<u8>,
 }
 
 impl Redactor {
     /// Fails if no temporary file can be created.
-    pub(crate) fn new() -> io::Result<Redactor> {
+    pub(crate) fn new(pseudonyms: Pseudonyms) -> io::Result<Redactor> {
+        let mut messages = MessageCleaner::default();
+        messages.pseudonyms = pseudonyms;
         Ok(Redactor {
             spool: SpoolWriter::new()?,
-            messages: MessageCleaner::default(),
+            messages,
             decrypted: HashMap::default(),
             continued: HashMap::default(),
             buffer: Vec::new(),
@@ -99,7 +101,7 @@ impl Redactor {
             let is_misread = dissection.is_malformed || (!is_flexible && has_long_tail(tape));
             self.messages
                 .clean(&mut copy, tape, dissection.sasl_token_field(), is_misread);
-            signatures::keep(&mut copy);
+            signatures::keep(&mut copy, &mut self.messages.pseudonyms);
         }
         self.store(place, pdu.length);
     }
@@ -113,7 +115,10 @@ impl Redactor {
 
     /// Keeps the signature of decrypted data that is not Kafka.
     pub(crate) fn add_other_protocol(&mut self, place: StreamPlace, data: &[u8]) {
-        signatures::keep(&mut CleanCopy::new(data, &mut self.buffer));
+        signatures::keep(
+            &mut CleanCopy::new(data, &mut self.buffer),
+            &mut self.messages.pseudonyms,
+        );
         self.store(place, data.len() as u32);
     }
 
@@ -123,7 +128,8 @@ impl Redactor {
             return self.spool.add(place, &record[..RECORD_HEADER_LENGTH]);
         }
         let previous = self.continued.remove(&place).unwrap_or_default();
-        let rest = handshake::clean_record(&mut CleanCopy::new(record, &mut self.buffer), previous);
+        let mut copy = CleanCopy::new(record, &mut self.buffer);
+        let rest = handshake::clean_record(&mut copy, &previous, &mut self.messages.pseudonyms);
         self.continue_after(place, record.len(), rest);
         self.spool.add(place, &self.buffer);
     }
@@ -146,15 +152,16 @@ impl Redactor {
         let mut clean = Vec::new();
         let previous = self.continued.remove(&place).unwrap_or_default();
         let mut copy = CleanCopy::new(content, &mut clean);
-        let rest = handshake::clean_content(seal.content_type, content.len(), &mut copy, previous);
+        let pseudonyms = &mut self.messages.pseudonyms;
+        let rest = handshake::clean_content(seal.content_type, content.len(), &mut copy, &previous, pseudonyms);
         let record = seal.encrypt(clean);
         self.continue_after(place, record.len(), rest);
         self.spool.add(place, &record);
     }
 
     /// Notes the message that continues after a record of `length` bytes. After a gap, the next record has another one.
-    fn continue_after(&mut self, mut place: StreamPlace, length: usize, rest: MessageRest) {
-        if rest.length > 0 {
+    fn continue_after(&mut self, mut place: StreamPlace, length: usize, rest: UnfinishedMessage) {
+        if !rest.is_empty() {
             place.sequence = place.sequence.wrapping_add(length as u32);
             self.continued.insert(place, rest);
         }
@@ -186,6 +193,6 @@ impl Redactor {
         for record in self.decrypted.into_values().flat_map(|flow| flow.records) {
             record.encrypt(&mut self.spool);
         }
-        Ok(FrameCleaner::new(self.spool.finish()?))
+        Ok(FrameCleaner::new(self.spool.finish()?, self.messages.pseudonyms))
     }
 }

@@ -8,9 +8,12 @@ use std::path::PathBuf;
 
 use kraft_capture::{ExtractTarget, Reader};
 use kraft_report::Report;
+use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{captures, in_parallel, name, regression_captures, sample};
 use kraft_testing::extracts::{extract, extract_with, of_client};
 use kraft_testing::files::{empty_folder, in_repository};
+use kraft_testing::produce;
+use kraft_testing::recordings::report_of_recording;
 use kraft_testing::scenes::producers::three_producers;
 
 const SHOP: &str = "captures/records/shop.pcap";
@@ -30,8 +33,7 @@ fn write_capture(test: &str, capture: &[u8]) -> PathBuf {
 
 #[test]
 fn the_extract_of_each_problem_has_that_problem_and_nothing_new() {
-    let mut all = [captures(), regression_captures()].concat();
-    all.retain(|capture| !name(capture).contains("tls"));
+    let all = [captures(), regression_captures()].concat();
     let counts = in_parallel(&sample(all, 0), |capture| {
         let problems = kraft_capture::report(capture).expect("it is a capture").problems;
         for number in problems.iter().filter_map(|problem| problem.number) {
@@ -63,7 +65,8 @@ fn a_problem_keeps_only_its_own_client_of_those_that_share_an_id() {
     );
     assert_eq!(written.problems.len(), 1, "{written}");
     assert_eq!(written.problems[0].rule, extract.source.problems[1].rule);
-    assert_eq!(written.tables["clients"][0]["address"], "10.20.0.11");
+    let address = written.tables["clients"][0]["address"].to_string();
+    assert_eq!(extract.name_map[&address], "10.20.0.11");
 }
 
 #[test]
@@ -73,7 +76,7 @@ fn the_extract_of_a_client_has_all_its_records_with_their_times_and_topics() {
         let own = records.filter(|record| record.client_id.as_deref() == Some("billing-java"));
         Vec::from_iter(own.map(|record| (record.topic, record.offset, record.timestamp)))
     };
-    let (extract, bytes, written) = extract(SHOP, &of_client("billing-java"));
+    let (extract, bytes, written) = extract_with(Reader::new().keep_names(), SHOP, &of_client("billing-java"));
     assert_eq!(clients(&written), BTreeSet::from(["billing-java".to_owned()]));
     assert_eq!(written.capture.frames, extract.frames);
     assert!(written.not_read.is_empty(), "{written}");
@@ -110,12 +113,28 @@ fn the_extract_of_a_client_has_the_original_records_if_payloads_are_kept() {
 }
 
 #[test]
-fn a_difference_from_the_source_is_reported() {
-    let (extract, _, written) = extract(
-        "captures/faults/tls-advertised-localhost.pcap",
-        &ExtractTarget::Problem(1),
+fn a_selection_is_widened_until_it_shows_its_problem_unless_payloads_are_kept() {
+    const CAPTURE: &str = "captures/faults/tls-advertised-localhost.pcap";
+
+    let (extract, _, written) = extract(CAPTURE, &ExtractTarget::Problem(1));
+    assert_eq!(extract.differences(&written), [""; 0]);
+    assert!(extract.added_connections > 0);
+
+    let mut out = Vec::new();
+    let reader = Reader::new().file(in_repository(CAPTURE)).keep_payloads();
+    let error = reader
+        .extract(&ExtractTarget::Problem(1), &mut out)
+        .expect_err("it needs more");
+    assert!(
+        error.to_string().contains("Leave out --keep-payloads") && out.is_empty(),
+        "{error}"
     );
-    let differences = extract.differences(&written);
+}
+
+#[test]
+fn a_difference_from_the_source_is_reported() {
+    let (extract, ..) = extract(SHOP, &ExtractTarget::Problem(1));
+    let differences = extract.differences(&report_of_recording("limit-lowered"));
     assert!(
         differences[0].starts_with("The extract does not show this problem"),
         "{differences:?}"
@@ -124,6 +143,32 @@ fn a_difference_from_the_source_is_reported() {
         differences[1].starts_with("Only the extract has this problem"),
         "{differences:?}"
     );
+}
+
+#[test]
+fn no_packet_is_written_from_a_capture_that_has_replaced_the_input() {
+    let capture_of = |client: &'static str| {
+        let mut writer = CaptureWriter::new();
+        let mut connection = writer.open(40_000, 9092);
+        writer.send(&mut connection, End::Client, &produce::request(9, 0, client, 10));
+        writer.finish()
+    };
+    let path = write_capture("extract-replaced", &capture_of("first"));
+    let next = path.with_file_name("next.pcap");
+    fs::write(&next, capture_of("other")).expect("the folder is writable");
+    let reader = Reader::new().file(&path).keep_payloads().on_progress(|_| {
+        if next.exists() {
+            fs::rename(&next, &path).expect("the folder is writable");
+        }
+        ControlFlow::Continue(())
+    });
+
+    let mut out = Vec::new();
+    let error = reader
+        .extract(&of_client("first"), &mut out)
+        .expect_err("the input has changed");
+    assert!(error.to_string().contains("has changed"), "{error}");
+    assert!(!String::from_utf8_lossy(&out).contains("other"));
 }
 
 #[test]

@@ -1,51 +1,84 @@
-//! Decides which decoded values are harmless.
+//! Decides what happens to each decoded value.
 
 use std::sync::LazyLock;
 
-use foldhash::HashSet;
+use foldhash::HashMap;
 
-use crate::bytes::{FieldNode, FieldValue};
-use crate::schema::{self, FieldStyle, FieldType, configs};
+use super::pseudonyms::{TextKind, as_text};
+use crate::bytes::{FieldId, FieldNode, FieldValue, StructView, Tape};
+use crate::schema::{self, FieldContent, FieldStyle, FieldType, configs};
 
-/// The string and bytes fields whose values may stay, each as the names of its message and of itself. `fields.txt` also
+/// The string and bytes fields that are not overwritten, each as the names of its message and of itself. `fields.txt` also
 /// lists all others, so that a test can tell which fields are new.
-static KEPT_FIELDS: LazyLock<HashSet<(&str, &str)>> = LazyLock::new(|| {
-    let lines = include_str!("fields.txt").lines();
-    lines
-        .filter_map(|line| line.strip_prefix("keep ")?.split_once('.'))
-        .collect()
+static LISTED_FIELDS: LazyLock<HashMap<(&str, &str), TextKind>> = LazyLock::new(|| {
+    let parse = |line: &'static str| {
+        let (decision, field) = line.split_once(' ')?;
+        let kind = match decision {
+            "name" => TextKind::Name,
+            "id" => TextKind::Id,
+            "text" => TextKind::Text,
+            _ => return None,
+        };
+        Some((field.split_once('.')?, kind))
+    };
+    include_str!("fields.txt").lines().filter_map(parse).collect()
 });
 
-/// Whether the value of a field may stay. For the value of a config, `previous_text` is the name of that config.
-pub(super) fn is_harmless(field: &FieldNode, previous_text: &[u8]) -> bool {
-    /// The only bytes that stay are an IPv4 or IPv6 address.
-    const MAX_BYTES: usize = 16;
+/// What happens to the value of a field.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Treatment {
+    Keep,
+    ReplaceWords(TextKind),
+    ReplaceAddress,
+    Overwrite,
+}
 
+/// Decides about a field. For the value of a config, `previous_text` is the name of that config.
+pub(super) fn treatment_of(field: &FieldNode, previous_text: &[u8]) -> Treatment {
     let spec = field.spec();
-    let is_listed =
-        || schema::message(field.id.message).is_some_and(|message| KEPT_FIELDS.contains(&(message.name(), spec.name)));
     let content = field.payload();
     match field.value {
         // A checksum would confirm a guess of the bytes that it covers.
-        Some(FieldValue::Int(_)) => !matches!(spec.kind, FieldType::Crc),
-        Some(FieldValue::Bool(_) | FieldValue::Uuid | FieldValue::Null) => true,
-        Some(FieldValue::Text { .. }) if spec.style == FieldStyle::Config => {
-            is_number_or_boolean(content) || (configs::is_known_and_plain(previous_text) && is_text(content))
-        }
-        Some(FieldValue::Text { .. }) => is_listed() && is_text(content),
-        Some(FieldValue::Bytes { .. }) => content.len() <= MAX_BYTES && is_listed(),
-        Some(FieldValue::Hidden { .. }) | None => false,
+        Some(FieldValue::Int(_)) if matches!(spec.kind, FieldType::Crc) => Treatment::Overwrite,
+        Some(FieldValue::Int(_) | FieldValue::Bool(_) | FieldValue::Uuid | FieldValue::Null) => Treatment::Keep,
+        Some(FieldValue::Text { .. }) => match as_text(content) {
+            Some(value) if spec.style == FieldStyle::Config => treatment_of_config(previous_text, value),
+            Some(_) => kind_of(field.id).map_or(Treatment::Overwrite, Treatment::ReplaceWords),
+            None => Treatment::Overwrite,
+        },
+        Some(FieldValue::Bytes { .. }) if kind_of(field.id).is_some() => Treatment::ReplaceAddress,
+        Some(FieldValue::Bytes { .. } | FieldValue::Hidden { .. }) | None => Treatment::Overwrite,
     }
 }
 
-/// Whether bytes are UTF-8 without control characters, other than line breaks and tabs. A string with a wrong length
-/// swallows the lengths of the next fields, which show as such characters.
-fn is_text(bytes: &[u8]) -> bool {
-    let is_binary = |character: char| character.is_control() && !character.is_whitespace();
-    std::str::from_utf8(bytes).is_ok_and(|text| !text.contains(is_binary))
+fn treatment_of_config(name: &[u8], value: &str) -> Treatment {
+    /// The endings of the configs whose numbers are amounts. Another number may be that of an account.
+    const UNITS: [&[u8]; 4] = [b".ms", b".bytes", b".messages", b".ratio"];
+
+    let is_known = configs::is_known_and_plain(name);
+    let is_number = value.parse::<f64>().is_ok();
+    let is_boolean = value.eq_ignore_ascii_case("true") || value.eq_ignore_ascii_case("false");
+    if is_number && (is_known || UNITS.iter().any(|unit| name.ends_with(unit))) {
+        Treatment::Keep
+    } else if is_known || is_number || is_boolean {
+        Treatment::ReplaceWords(TextKind::Text)
+    } else {
+        Treatment::Overwrite
+    }
 }
 
-fn is_number_or_boolean(bytes: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(bytes).to_lowercase();
-    text.parse::<f64>().is_ok() || text == "true" || text == "false"
+/// Returns `None` for a field that is overwritten.
+fn kind_of(id: FieldId) -> Option<TextKind> {
+    let spec = schema::field(id)?;
+    let listed = *LISTED_FIELDS.get(&(schema::message(id.message)?.name(), spec.name))?;
+    // A topic and a config can both be a `Name` in one message.
+    let is_topic = matches!(spec.content, FieldContent::TopicName);
+    Some(if is_topic { TextKind::Name } else { listed })
+}
+
+/// The [names](TextKind::Name) in the PDU that was decoded onto `tape`.
+pub fn names_in<'a>(tape: &'a Tape, pdu: &'a [u8]) -> impl Iterator<Item = &'a str> {
+    let values = StructView::new(tape.events(), pdu, schema::header::SIZE.message).all_values();
+    let names = values.filter(|(field, _)| kind_of(*field) == Some(TextKind::Name));
+    names.filter_map(|(_, value)| as_text(value.text()?))
 }

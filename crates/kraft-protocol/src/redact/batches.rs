@@ -3,14 +3,25 @@
 
 use super::codecs::compress_like;
 use super::copy::{CleanCopy, FILLER};
+use super::placeholders::{self, schema_prefix};
+use super::pseudonyms::{Pseudonyms, TextKind};
 use crate::bytes::WorkBudget;
 use crate::decode::compression::MAX_BATCH_SIZE;
 use crate::decode::records::layout::{ATTRIBUTES_AT, CRC_AT, LOG_OVERHEAD, MAGIC_AT, RECORDS_AT};
 use crate::decode::records::{BatchHeader, batch_size, has_wrong_checksum, take_legacy_message, take_record};
-use crate::decode::{Codec, DecompressOutcome, crc, decompress, schema_registry};
+use crate::decode::{Codec, DecompressOutcome, crc, decompress};
 
 /// If the header of a batch without a valid checksum declares more records, it probably consists of other bytes.
 const MAX_UNPROVEN_COUNT: u32 = 65_535;
+
+/// What compressed data consists of.
+#[derive(Clone, Copy)]
+enum Content {
+    /// This many records of magic 2.
+    Records(u32),
+    /// Messages of this magic, which is 0 or 1.
+    Messages(u8),
+}
 
 /// Cleans the `records` fields of messages.
 #[derive(Default)]
@@ -28,7 +39,7 @@ impl BatchCleaner {
     ///
     /// A batch that is cut off or corrupt has no checksum that proves it to be one. It is only cleaned if the bytes are
     /// known to start with a batch (`is_aligned`), and it is the first one or follows a valid one. Otherwise, it stays filler.
-    pub(super) fn clean(&mut self, copy: &mut CleanCopy, is_aligned: bool) -> usize {
+    pub(super) fn clean(&mut self, copy: &mut CleanCopy, is_aligned: bool, names: &mut Pseudonyms) -> usize {
         let mut valid_end = 0;
         let mut at = 0;
         while let Some(size) = copy.source.get(at..).and_then(batch_size) {
@@ -36,8 +47,8 @@ impl BatchCleaner {
             let is_valid = batch.source.len() == size && !has_wrong_checksum(batch.source);
             let is_expected = is_aligned && at == valid_end;
             match batch.source.get(MAGIC_AT) {
-                Some(0 | 1) if is_valid || is_expected => self.clean_message(&mut batch, is_valid),
-                Some(2) if is_valid || is_expected => self.clean_batch(&mut batch, is_valid),
+                Some(0 | 1) if is_valid || is_expected => self.clean_message(&mut batch, is_valid, names),
+                Some(2) if is_valid || is_expected => self.clean_batch(&mut batch, is_valid, names),
                 _ => break,
             }
             at += size;
@@ -49,7 +60,7 @@ impl BatchCleaner {
     }
 
     /// Cleans a batch of magic 2.
-    fn clean_batch(&mut self, batch: &mut CleanCopy, is_valid: bool) {
+    fn clean_batch(&mut self, batch: &mut CleanCopy, is_valid: bool, names: &mut Pseudonyms) {
         batch.keep(0..CRC_AT);
         let Some(header) = BatchHeader::parse(batch.source) else {
             return;
@@ -61,8 +72,8 @@ impl BatchCleaner {
 
         let mut records = batch.skip(RECORDS_AT);
         match header.codec() {
-            None => clean_records(&mut records, header.is_control),
-            Some(codec) => self.clean_compressed(&mut records, codec, Some(header.record_count())),
+            None => clean_records(&mut records, header.is_control, names),
+            Some(codec) => self.clean_compressed(&mut records, codec, Content::Records(header.record_count()), names),
         }
         if is_valid {
             let checksum = crc::castagnoli(&batch.clean[ATTRIBUTES_AT..]);
@@ -71,7 +82,7 @@ impl BatchCleaner {
     }
 
     /// Cleans a message of magic 0 or 1.
-    fn clean_message(&mut self, message: &mut CleanCopy, is_valid: bool) {
+    fn clean_message(&mut self, message: &mut CleanCopy, is_valid: bool, names: &mut Pseudonyms) {
         const TIMESTAMP_AT: usize = MAGIC_AT + 2;
         const TWO_LENGTHS: usize = 8;
 
@@ -90,7 +101,8 @@ impl BatchCleaner {
         // Kafka allows only one level of compression.
         let codec = Codec::from_attributes(parsed.attributes as u16);
         if let (Some(codec), Some(value), false) = (codec, parsed.fields.value, self.is_in_wrapper) {
-            self.clean_compressed(&mut message.part(message.range_of(value)), codec, None);
+            let content = Content::Messages(message.source[MAGIC_AT]);
+            self.clean_compressed(&mut message.part(message.range_of(value)), codec, content, names);
         }
         if is_valid {
             let checksum = crc::ieee(&message.clean[MAGIC_AT..]);
@@ -98,10 +110,9 @@ impl BatchCleaner {
         }
     }
 
-    /// Cleans `count` compressed records of magic 2, or with `None` the messages in a wrapper of magic 0 or 1. Data that
-    /// cannot be decompressed stays filler, which cannot be decompressed either.
-    fn clean_compressed(&mut self, data: &mut CleanCopy, codec: Codec, count: Option<u32>) {
-        let is_wrapper = count.is_none();
+    /// Cleans compressed data. If it cannot be decompressed, it stays filler, which cannot be decompressed either.
+    fn clean_compressed(&mut self, data: &mut CleanCopy, codec: Codec, content: Content, names: &mut Pseudonyms) {
+        let is_wrapper = matches!(content, Content::Messages(_));
         let mut plain = Vec::new();
         let outcome = decompress(
             codec,
@@ -119,16 +130,27 @@ impl BatchCleaner {
                 let mut records = CleanCopy::new(&plain, &mut buffer);
                 if is_wrapper {
                     self.is_in_wrapper = true;
-                    self.clean(&mut records, true);
+                    self.clean(&mut records, true, names);
                     self.is_in_wrapper = false;
                 } else {
-                    clean_records(&mut records, false);
+                    clean_records(&mut records, false, names);
                 }
                 compress_like(codec, records.clean, data.source)
             }
         };
         // The records are too large to read, or a better compressor has written them.
-        let replace_all = || compress_like(codec, &placeholders(count?, data.source.len()), data.source);
+        let replace_all = || {
+            // Snappy can only be padded with data.
+            let padding = if codec == Codec::Snappy { data.source.len() } else { 0 };
+            let made_up = match content {
+                // Each record has another offset, so more than one for each byte could not fit.
+                Content::Records(count) => {
+                    placeholders::records(&plain, (count as usize).min(data.source.len()), padding)
+                }
+                Content::Messages(magic) => placeholders::message(magic, padding),
+            };
+            compress_like(codec, &made_up, data.source)
+        };
         self.has_misfit |= stream.is_none();
         data.put(0, &stream.or_else(replace_all).unwrap_or_default());
     }
@@ -136,7 +158,7 @@ impl BatchCleaner {
 
 /// Cleans uncompressed records of magic 2, up to the first one whose lengths do not add up. After a wrong length, the next
 /// one would be a part of the data.
-fn clean_records(copy: &mut CleanCopy, is_control: bool) {
+fn clean_records(copy: &mut CleanCopy, is_control: bool, names: &mut Pseudonyms) {
     let mut rest = copy.source;
     let mut end = 0;
     let mut contents = Vec::new();
@@ -160,9 +182,14 @@ fn clean_records(copy: &mut CleanCopy, is_control: bool) {
         let start = end;
         end = copy.source.len() - rest.len();
         keep_between(&mut copy.part(start..end), contents.iter().flatten().copied());
-        if let Some(value) = fields.value {
-            mark_schema(&mut copy.part(copy.range_of(value)));
+        for content in [fields.key, fields.value].into_iter().flatten() {
+            let mut content = copy.part(copy.range_of(content));
+            // The records of an internal topic have been decoded, and are in place already.
+            if content.clean.first() == Some(&FILLER) {
+                content.put(0, schema_prefix(content.source));
+            }
         }
+        fields.visit_headers(|name, _| names.clean_text(&mut copy.part(copy.range_of(name)), TextKind::Name));
     }
     // With its length, a record that is cut off stays one.
     let continued = copy.source[end..].iter().take(4).take_while(|byte| **byte >= 0x80);
@@ -178,50 +205,4 @@ fn keep_between<'a>(copy: &mut CleanCopy, contents: impl Iterator<Item = &'a [u8
         at = range.end;
     }
     copy.keep(at..usize::MAX);
-}
-
-/// Gives a value a Schema Registry prefix if it has had one, because the diagnosis looks for values without one. The id is
-/// made up: nothing proves that the original bytes are an id.
-fn mark_schema(value: &mut CleanCopy) {
-    // The value of an internal topic has been decoded, and is in place already.
-    if value.clean.first() != Some(&FILLER) {
-        return;
-    }
-    if schema_registry::schema_id(value.source).is_some() {
-        value.put(0, &[0, 0, 0, 0, 1]);
-    } else if schema_registry::split_prefix(value.source).is_some() {
-        // These bytes are just as ambiguous.
-        value.put(0, &[0, 0, 0, 1, 0, 0]);
-    }
-}
-
-/// Makes up `count` records without keys for a compressed size of `room` bytes. More than one for each byte could not fit.
-fn placeholders(count: u32, room: usize) -> Vec<u8> {
-    const NO_ATTRIBUTES_OR_TIME: &[u8] = &[0, 0];
-    const NULL_KEY: &[u8] = &[1];
-    const NO_HEADERS: &[u8] = &[0];
-
-    let mut records = Vec::new();
-    for index in 0..room.min(count as usize) {
-        // Snappy can only be padded with data, so the first value is large.
-        let value = vec![FILLER; if index == 0 { room } else { 0 }];
-        let delta = varint(index);
-        let length = varint(value.len());
-        let record = [NO_ATTRIBUTES_OR_TIME, &delta, NULL_KEY, &length, &value, NO_HEADERS].concat();
-        records.extend(varint(record.len()));
-        records.extend(record);
-    }
-    records
-}
-
-/// Encodes a zigzag varint (Kafka's `ByteUtils.writeVarint`).
-fn varint(value: usize) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    let mut rest = 2 * value;
-    while rest >= 0x80 {
-        bytes.push(rest as u8 | 0x80);
-        rest >>= 7;
-    }
-    bytes.push(rest as u8);
-    bytes
 }

@@ -45,16 +45,18 @@ pub(super) fn compress_like(codec: Codec, plain: &[u8], original: &[u8]) -> Opti
 fn gzip(plain: &[u8], length: usize) -> Option<Vec<u8>> {
     const WINDOW_BITS: u8 = 15;
     thread_local! {
-        /// Like the decoder, it is reused so that the heap does not become fragmented.
-        static ENCODER: RefCell<Compress> = RefCell::new(Compress::new_gzip(Compression::best(), WINDOW_BITS));
+        /// The fastest one is first. Like the decoder, they are reused so that the heap does not become fragmented.
+        static ENCODERS: RefCell<[Compress; 3]> =
+            RefCell::new([1, 6, 9].map(|level| Compress::new_gzip(Compression::new(level), WINDOW_BITS)));
     }
 
-    let mut member = Vec::with_capacity(length);
-    ENCODER.with_borrow_mut(|encoder| {
+    let compress = |encoder: &mut Compress| {
+        let mut member = Vec::with_capacity(length);
         encoder.reset();
         let status = encoder.compress_vec(plain, &mut member, FlushCompress::Finish).ok()?;
         (status == Status::StreamEnd).then_some(member)
-    })
+    };
+    ENCODERS.with_borrow_mut(|encoders| encoders.iter_mut().find_map(compress))
 }
 
 /// Writes an lz4 frame. Kafka rejects linked blocks, so that fault has to stay.
@@ -78,8 +80,8 @@ fn zstd(plain: &[u8], length: usize) -> Option<Vec<u8>> {
     const DESCRIPTOR_AT: usize = 4;
     const SINGLE_SEGMENT: u8 = 1 << 5;
 
-    let mut frame = zstd::bulk::compress(plain, zstd::DEFAULT_COMPRESSION_LEVEL).ok()?;
-    let missing = length.checked_sub(frame.len())?;
+    let mut frame = zstd_frame(plain, length)?;
+    let missing = length - frame.len();
     if let Some(skipped) = missing.checked_sub(SKIPPABLE_HEADER_LENGTH) {
         frame.extend(SKIPPABLE_MAGIC.to_le_bytes());
         frame.extend((skipped as u32).to_le_bytes());
@@ -95,6 +97,21 @@ fn zstd(plain: &[u8], length: usize) -> Option<Vec<u8>> {
     frame.splice(id_at..id_at, vec![0; id_length]);
     frame[DESCRIPTOR_AT] |= id_length as u8;
     Some(frame)
+}
+
+/// Writes a zstd frame of at most `length` bytes, at the lowest level that achieves that.
+fn zstd_frame(plain: &[u8], length: usize) -> Option<Vec<u8>> {
+    const LEVELS: [i32; 4] = [1, 3, 9, 19];
+    thread_local! {
+        static ENCODER: RefCell<zstd::bulk::Compressor<'static>> = RefCell::default();
+    }
+
+    ENCODER.with_borrow_mut(|encoder| {
+        LEVELS.into_iter().find_map(|level| {
+            encoder.set_compression_level(level).ok()?;
+            encoder.compress(plain).ok().filter(|frame| frame.len() <= length)
+        })
+    })
 }
 
 /// Writes a raw snappy block of exactly `length` bytes. The format has no padding, so the first elements are replaced with

@@ -1,10 +1,11 @@
-//! Keeps the numbers, ids, names and lengths that the decoder has found in a message.
+//! Keeps the numbers, ids and lengths that the decoder has found in a message, and replaces its names.
 
 use std::ops::Range;
 
-use super::allow_list::is_harmless;
+use super::allow_list::{Treatment, treatment_of};
 use super::batches::BatchCleaner;
 use super::copy::{CleanCopy, FILLER};
+use super::pseudonyms::Pseudonyms;
 use super::tokens::TokenCleaner;
 use crate::bytes::{
     DecodeStop, Fault, FieldId, FieldNode, FieldValue, StopReason, Tape, TapeNode, TapeNodes, WorkBudget, is_sound,
@@ -25,6 +26,8 @@ pub fn has_long_tail(tape: &Tape) -> bool {
 /// Cleans the messages of a capture, one after the other.
 #[derive(Default)]
 pub struct MessageCleaner {
+    /// The replacements for all text and addresses of the capture.
+    pub pseudonyms: Pseudonyms,
     batches: BatchCleaner,
     tokens: TokenCleaner,
     /// The field of the current message that has a SASL token.
@@ -93,19 +96,24 @@ impl MessageCleaner {
     fn keep_field(&mut self, copy: &mut CleanCopy, field: &FieldNode, previous_text: &[u8]) {
         let start = field.range.at as usize;
         let end = start + field.range.len as usize;
-        if is_harmless(field, previous_text) {
-            copy.keep(start..end);
-            if HEADER_ENDS.contains(&field.id) {
-                self.proven_end = end;
-            }
-            return;
-        }
-
         let content = start + usize::from(field.prefix)..end;
         copy.keep(start..content.start);
+        match treatment_of(field, previous_text) {
+            Treatment::Keep => copy.keep(content),
+            Treatment::ReplaceWords(kind) => self.pseudonyms.clean_text(&mut copy.part(content), kind),
+            Treatment::ReplaceAddress => self.pseudonyms.clean_address(&mut copy.part(content)),
+            Treatment::Overwrite => return self.clean_inside(copy, field, content),
+        }
+        if HEADER_ENDS.contains(&field.id) {
+            self.proven_end = end;
+        }
+    }
+
+    /// Cleans the fields, the token or the batches in the `content` of a field that does not stay as a whole.
+    fn clean_inside(&mut self, copy: &mut CleanCopy, field: &FieldNode, content: Range<usize>) {
         self.keep_nodes(copy, field.children());
         if self.token_field == Some(field.id) {
-            self.tokens.clean(&mut copy.part(content));
+            self.tokens.clean(&mut copy.part(content), &mut self.pseudonyms);
         } else {
             self.clean_batches(copy, field.id, content);
         }
@@ -118,7 +126,9 @@ impl MessageCleaner {
         }
         // A chunk of a snapshot starts and ends anywhere.
         let is_aligned = field.message != FETCH_SNAPSHOT_RESPONSE.id;
-        let valid_length = self.batches.clean(&mut copy.part(content.clone()), is_aligned);
+        let valid_length = self
+            .batches
+            .clean(&mut copy.part(content.clone()), is_aligned, &mut self.pseudonyms);
         if valid_length > 0 {
             self.proven_end = content.start + valid_length;
         }

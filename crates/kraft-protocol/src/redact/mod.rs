@@ -1,14 +1,22 @@
-//! Makes a copy of a message that has the same length and structure, but no records and no credentials.
+//! Makes a copy of a message that has the same length and structure, but no records, no credentials and no private words.
 //!
 //! The copy starts as [`FILLER`], and only gets the bytes that are known to be harmless. So whatever nobody has thought of
-//! is lost, and does not leak.
+//! is lost, and does not leak. Text and addresses only get there through [`Pseudonyms`].
 
+mod addresses;
 mod allow_list;
 mod batches;
 mod codecs;
 mod copy;
 mod message;
+mod placeholders;
+mod pseudonyms;
+mod random;
+mod spelling;
 mod tokens;
+mod words;
 
+pub use allow_list::names_in;
 pub use copy::{CleanCopy, FILLER};
 pub use message::{MessageCleaner, has_long_tail};
+pub use pseudonyms::{Pseudonyms, TextKind};

@@ -6,6 +6,7 @@ mod decode;
 mod definitions;
 mod filter_names;
 mod protobuf;
+mod pseudonyms;
 mod redact;
 mod specification;
 mod summary;

@@ -1,12 +1,12 @@
 //! Tests what stays of messages and their records.
 
-use kraft_capture::{Reader, report_from};
+use kraft_capture::Reader;
 use kraft_export::Record;
 use kraft_protocol::object_tree::Value;
 use kraft_protocol::schema::FieldSpec;
 use kraft_protocol::util::Direction;
 use kraft_report::Report;
-use kraft_testing::batches::{METADATA_TOPIC, batch, batch_with_payload, record};
+use kraft_testing::batches::{METADATA_TOPIC, batch, batch_with_payload, record, record_with_header};
 use kraft_testing::bombs::{FRAMINGS, Framing};
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{all_captures, in_parallel, is_well_formed, name, sample};
@@ -26,19 +26,20 @@ pub(super) fn records_in(capture: &[u8]) -> Vec<Record> {
 pub(super) fn assert_records_overwritten(extracts: &BothExtracts) {
     let filler = |bytes: &[u8]| vec![b'*'; bytes.len()];
     let is_overwritten = |new: &Value, old: &Value| new.as_bytes().map(<[u8]>::to_vec) == old.as_bytes().map(filler);
+    let original = |name: &str| extracts.name_map.get(name).map_or(name, String::as_str).to_owned();
     let [redacted, copied] = [&extracts.redacted, &extracts.copied].map(|capture| records_in(capture));
     assert_eq!(redacted.len(), copied.len());
     assert!(copied.iter().any(|old| !is_overwritten(&old.payload, &old.payload)));
     for (new, old) in redacted.iter().zip(&copied) {
         assert_eq!(
-            (&new.topic, new.offset, new.timestamp),
-            (&old.topic, old.offset, old.timestamp)
+            (new.topic.as_deref().map(original), new.offset, new.timestamp),
+            (old.topic.clone(), old.offset, old.timestamp)
         );
         assert!(is_overwritten(&new.key, &old.key), "{new:?}");
         assert!(is_overwritten(&new.payload, &old.payload), "{new:?}");
         assert_eq!(new.headers.len(), old.headers.len());
         for (new, old) in new.headers.iter().zip(&old.headers) {
-            assert_eq!(new.key.as_bytes(), filler(old.key.as_bytes()));
+            assert_eq!(original(&new.key), old.key.to_string());
             assert!(is_overwritten(&new.value, &old.value), "{new:?}");
         }
     }
@@ -66,14 +67,22 @@ fn pdu(direction: Direction, api: (i16, i16), values: &[(&str, &[u8])]) -> Vec<u
 #[test]
 fn a_redacted_capture_has_the_same_problems_and_warnings() {
     let essence = |report: Report| {
-        let texts = alarms(&report).map(|entry| format!("{} {:?} {:?}", entry.text, entry.cause, entry.remedy));
-        (Vec::from_iter(texts), report.capture.frames, report.capture.messages)
+        let texts = alarms(&report).map(|entry| {
+            format!(
+                "{} {:?} {}",
+                entry.text,
+                entry.cause.as_ref().map(|cause| &cause.text.text),
+                entry.remedy
+            )
+        });
+        (Vec::from_iter(texts), report.capture.messages)
     };
     let mut captures = all_captures();
     captures.retain(|capture| is_well_formed(capture));
     in_parallel(&sample(captures, 1), |capture| {
         let extracts = BothExtracts::of(&read_capture(capture));
-        let [redacted, copied] = [extracts.redacted, extracts.copied].map(|bytes| report_from(&bytes[..]));
+        let [redacted, copied] =
+            [extracts.redacted, extracts.copied].map(|bytes| Reader::new().stream("", &bytes[..]).mask().report());
         let [redacted, copied] = [redacted, copied].map(|report| essence(report.expect("it is a capture")));
         assert_eq!(redacted, copied, "{}", name(capture));
     });
@@ -94,6 +103,35 @@ fn records_that_are_too_large_to_read_are_replaced_with_as_many_others() {
         let segments = Vec::from_iter(request.chunks(60_000).map(|segment| (End::Client, segment)));
         assert_eq!(records_in(&extracts_of(&segments).redacted).len(), 2, "{framing:?}");
     }
+}
+
+#[test]
+fn made_up_records_have_keys_headers_and_prefixes_where_the_originals_do() {
+    let with_prefix = b"\0\0\0\0\x2a{}";
+    let records = [
+        record_with_header(0, with_prefix, b"text", b"value"),
+        record(1, with_prefix),
+        record(2, &vec![b'~'; 17 << 20]),
+    ];
+    let batch = batch_with_payload(0, 4, 3, &Framing::Zstd.compress(&records.concat()));
+    let extracts = extracts_of(&[(End::Client, &produce::request_with_batches(9, 1, "web", batch))]);
+    let made_up = records_in(&extracts.redacted);
+    let shapes = made_up
+        .iter()
+        .map(|it| (it.key.as_bytes(), it.payload.as_bytes(), it.headers.len()));
+    let prefixed = Some(&b"\0\0\0\0\x01*"[..]);
+    assert_eq!(
+        Vec::from_iter(shapes),
+        [(prefixed, Some(&b"*"[..]), 1), (None, prefixed, 0), (None, prefixed, 0)]
+    );
+}
+
+#[test]
+fn records_that_only_fit_at_a_high_level_stay_valid() {
+    let records = Vec::from_iter((0..200).map(|delta| record(delta, b"hello"))).concat();
+    let payload = zstd::bulk::compress(&records, 19).expect("it is in memory");
+    let request = produce::request_with_batches(9, 1, "web", batch_with_payload(0, 4, 200, &payload));
+    assert_records_overwritten(&extracts_of(&[(End::Client, &request)]));
 }
 
 #[test]
@@ -123,13 +161,16 @@ fn a_config_value_only_stays_if_it_is_known_to_be_harmless() {
 
     for (resource, name, value, stays) in [
         (TOPIC, "cleanup.policy", "compact,delete", true),
-        (TOPIC, "vendor.limit", "1234567.5", true),
-        (TOPIC, "vendor.flag", "FALSE", true),
-        (TOPIC, "vendor.login", "hunter2", false),
-        (TOPIC, "vendor.password", "1234567", false),
-        (BROKER, "listener.name.in.ssl.keystore.location", "/etc/store.p12", true),
+        (TOPIC, "retention.ms", "604800000", true),
+        (TOPIC, "remote.limit", "12345.5", true),
+        (TOPIC, "remote.id", "123456789012", false),
+        (TOPIC, "remote.flag", "FALSE", true),
+        (TOPIC, "remote.login", "hunter2", false),
+        (TOPIC, "remote.password", "1234567", false),
+        (BROKER, "listener.name.in.ssl.protocol", "TLSv1.3", true),
+        (BROKER, "listener.name.in.ssl.keystore.location", "/etc/acme.p12", false),
         (BROKER, "ssl.keystore.password", "1234567", false),
-        (BROKER, "vendor.limit", "1234567", false),
+        (BROKER, "remote.limit", "1234567", false),
     ] {
         let values = [
             ("ResourceType", &[resource][..]),
@@ -160,7 +201,7 @@ fn what_applications_put_into_other_fields_is_overwritten() {
 }
 
 #[test]
-fn a_sasl_token_only_keeps_its_user_or_its_expiry() {
+fn a_sasl_token_only_has_a_made_up_user_or_its_expiry() {
     // The claims are {"sub":"alice","exp":1600000000}.
     let jwt = "n,,\x01auth=Bearer e30.eyJzdWIiOiJhbGljZSIsImV4cCI6MTYwMDAwMDAwMH0.private\x01\x01";
     for (token, kept) in [
@@ -173,7 +214,12 @@ fn a_sasl_token_only_keeps_its_user_or_its_expiry() {
         let request = pdu(Direction::Request, (36, 1), &[("AuthBytes", token.as_bytes())]);
         let extracts = extracts_of(&[(End::Client, &request)]);
         extracts.assert_overwritten("private");
-        extracts.assert_kept(kept);
+        if kept.contains("alice") {
+            extracts.assert_overwritten("alice");
+            extracts.assert_kept(kept.replace("alice", extracts.made_up("alice")));
+        } else {
+            extracts.assert_kept(kept);
+        }
     }
 }
 

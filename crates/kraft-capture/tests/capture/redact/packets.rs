@@ -1,5 +1,7 @@
 //! Tests what stays of packets: with disturbed TCP, in tunnels and fragments, and of other protocols.
 
+use std::net::Ipv4Addr;
+
 use etherparse::PacketBuilder;
 use kraft_capture::report_from;
 use kraft_testing::batches::{batch, record};
@@ -37,12 +39,12 @@ fn assert_redacted(frames: &[Frame]) -> BothExtracts {
     extracts.assert_overwritten(SECRET);
     assert_records_overwritten(&extracts);
     assert_eq!(records_in(&extracts.redacted).len(), 3);
+    extracts.assert_overwritten(octets("10.20.0.2"));
     extracts
 }
 
-/// Both extracts of a single Ethernet frame.
-fn extracts_of(frame: Vec<u8>) -> BothExtracts {
-    BothExtracts::of(&pcap(&[(Default::default(), frame)]))
+fn octets(address: &str) -> [u8; 4] {
+    address.parse::<Ipv4Addr>().expect("it is an address").octets()
 }
 
 #[test]
@@ -82,8 +84,12 @@ fn bytes_that_were_not_decoded_are_overwritten() {
     );
     let mut unfinished = writer.open(40_001, 9092);
     writer.send(&mut unfinished, End::Client, &request(0)[..300]);
-    for (port, start) in [(80, "GET /"), (81, "PROXY "), (82, "\x16\x03\x03\0\x40"), (83, "")] {
-        let mut other = writer.open(40_002, port);
+    // A server that has responded to a request is Kafka's, whatever other clients send to it.
+    let mut served = writer.open(40_002, 9092);
+    writer.send(&mut served, End::Client, &request(0));
+    writer.send(&mut served, End::Server, &produce::result(9, 0, 0, 0));
+    for (port, start) in (50_000..).zip(["GET /", "PROXY ", "\x16\x03\x03\0\x40", ""]) {
+        let mut other = writer.open(port, 9092);
         writer.send(
             &mut other,
             End::Client,
@@ -99,7 +105,7 @@ fn bytes_that_were_not_decoded_are_overwritten() {
 #[test]
 fn a_message_that_is_cut_off_keeps_its_first_fields() {
     for snap_length in [100, 130, 200] {
-        let extracts = BothExtracts::of(&with_snap_length(&conversation_after(&[]), snap_length + 60));
+        let extracts = BothExtracts::with_names(&with_snap_length(&conversation_after(&[]), snap_length + 60));
         let [redacted, copied] = [&extracts.redacted, &extracts.copied].map(|bytes| report_from(&bytes[..]));
         let [redacted, copied] = [redacted, copied].map(|report| report.expect("it is a capture").to_string());
         assert_eq!(redacted, copied);
@@ -110,21 +116,33 @@ fn a_message_that_is_cut_off_keeps_its_first_fields() {
 }
 
 #[test]
-fn a_proxy_header_only_keeps_its_addresses() {
-    let line = b"PROXY TCP4 192.0.2.7 10.20.0.2 50000 9092\r\n";
-    assert_redacted(&conversation_after(line)).assert_kept(line);
+fn a_proxy_header_only_has_made_up_addresses() {
+    let line = |client: &str, server: &str| format!("PROXY TCP4 {client} {server} 50000 9092\r\n");
+    let extracts = assert_redacted(&conversation_after(line("192.0.2.7", "10.20.0.2").as_bytes()));
+    extracts.assert_kept(line(extracts.made_up("192.0.2.7"), extracts.made_up("10.20.0.2")));
 
-    let start = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x17\xc0\0\x02\x07\x0a\x14\0\x02\xc3\x50\x23\x84";
-    let extracts = assert_redacted(&conversation_after(&[&start[..], b"\xe0\0\x08password"].concat()));
+    let header = |addresses: [&str; 2], tlv: &[u8]| {
+        let [client, server] = addresses.map(octets);
+        [
+            &b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x17"[..],
+            &client,
+            &server,
+            b"\xc3\x50\x23\x84",
+            tlv,
+        ]
+        .concat()
+    };
+    let addresses = ["192.0.2.7", "10.20.0.2"];
+    let extracts = assert_redacted(&conversation_after(&header(addresses, b"\xe0\0\x08password")));
     extracts.assert_overwritten("password");
-    extracts.assert_kept([&start[..], b"\x04\0\x08********"].concat());
+    extracts.assert_kept(header(addresses.map(|it| extracts.made_up(it)), b"\x04\0\x08********"));
 }
 
 #[test]
-fn checksums_signatures_and_the_payload_of_a_reset_are_overwritten() {
+fn mac_addresses_checksums_signatures_and_the_payload_of_a_reset_are_overwritten() {
     let window_scale = b"\x03\x03\x07";
     let options = [&window_scale[..], b"\x13\x12md5-of-password!\0\0\0"].concat();
-    let builder = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4([10, 0, 0, 1], [10, 0, 0, 2], 64);
+    let builder = PacketBuilder::ethernet2(*b"MAC-of", *b"MAC-to").ipv4([10, 0, 0, 1], [10, 0, 0, 2], 64);
     let builder = builder.tcp(40_000, 9092, 1, 1000).rst().options_raw(&options);
     let mut frame = Vec::new();
     builder
@@ -133,8 +151,8 @@ fn checksums_signatures_and_the_payload_of_a_reset_are_overwritten() {
         .expect("a Vec can grow");
     frame.extend(b"FCS!");
 
-    let extracts = extracts_of(frame);
-    for secret in [SECRET, "md5-of", "FCS!"] {
+    let extracts = BothExtracts::of(&pcap(&[(Default::default(), frame)]));
+    for secret in [SECRET, "md5-of", "FCS!", "MAC-to", "MAC-of"] {
         extracts.assert_overwritten(secret);
     }
     extracts.assert_kept(window_scale);
@@ -146,18 +164,35 @@ fn checksums_signatures_and_the_payload_of_a_reset_are_overwritten() {
 }
 
 #[test]
-fn of_udp_only_address_lookups_stay() {
-    extracts_of(udp(514, &[SECRET.as_bytes()])).assert_overwritten(SECRET);
-
-    let header = b"\0\x01\x81\x80\0\x01\0\x01\0\0\0\x01";
-    let address = b"\xc0\x0c\0\x01\0\x01\0\0\0\x09\0\x04\x0a\0\0\x07";
+fn of_udp_only_the_lookups_of_kafkas_servers_stay() {
+    let header = b"\0\x01\x81\x80\0\x01\0\x02\0\0\0\x01";
     let text = b"\xc0\x0c\0\x10\0\x01\0\0\0\x09\0\x08\x07private";
-    let lookup = [&header[..], b"\x05kafka\0\0\x01\0\x01", address].concat();
-    let extracts = extracts_of(udp(53, &[&lookup, text]));
-    extracts.assert_overwritten(SECRET);
-    extracts.assert_kept(lookup);
+    let lookup = |name: &str, alias: &str, address: &str| {
+        let question = format!("\x05kafka\x05{name}\0\0\x01\0\x01");
+        let alias = [
+            b"\xc0\x0c\0\x05\0\x01\0\0\0\x09\0\x08\x05",
+            alias.as_bytes(),
+            b"\xc0\x12",
+        ]
+        .concat();
+        let answer = b"\xc0\x29\0\x01\0\x01\0\0\0\x09\0\x04";
+        [header, question.as_bytes(), &alias, answer, &octets(address)].concat()
+    };
+    let mut frames = conversation_after(&[]);
+    let others = [
+        udp(514, &[SECRET.as_bytes()]),
+        udp(53, &[header, b"\x05kafka\0\0\x10\0\x01", text]),
+        udp(53, &[&lookup("extra", "other", "192.0.2.80")]),
+        udp(53, &[&lookup("acmes", "front", "10.20.0.2"), text]),
+    ];
+    let (time, count) = (frames[0].0, frames.len() as u32);
+    frames.splice(0..0, others.map(|frame| (time, frame)));
 
-    extracts_of(udp(53, &[header, b"\x05kafka\0\0\x10\0\x01", text])).assert_overwritten(SECRET);
+    let extracts = assert_redacted(&frames);
+    let name = extracts.made_up("kafka.acmes").trim_start_matches("kafka.");
+    extracts.assert_kept(lookup(name, extracts.made_up("front"), extracts.made_up("10.20.0.2")));
+    let report = report_from(&extracts.redacted[..]).expect("it is a capture");
+    assert_eq!(report.capture.frames, count + 1);
 }
 
 #[test]

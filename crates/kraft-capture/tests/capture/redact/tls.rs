@@ -78,7 +78,7 @@ fn no_original_secret_or_ciphertext_stays() {
 
 #[test]
 fn another_protocol_inside_tls_is_still_not_taken_for_kafka() {
-    let extracts = BothExtracts::of(&read_capture("captures/tls/https.pcapng"));
+    let extracts = BothExtracts::with_names(&read_capture("captures/tls/https.pcapng"));
     let original = report_of(&parts_of("captures/tls/https.pcapng"));
     let report = report_from(&extracts.redacted[..]).expect("it is a capture");
     assert_eq!(report.to_string(), original.to_string());
@@ -99,11 +99,13 @@ fn tickets_binders_and_premaster_secrets_are_overwritten() {
         &[b"\0\x23", &vector(2, &[b"ticket-of-1.2"])[..]].concat(),
         &[b"\0\x29", &vector(2, &[&offer.concat()])[..]].concat(),
     ]);
-    let certificate = message(11, &[&[b'.'; 600], b"end-of-certificate"]);
+    // The name is in the second record of its message.
+    let der = [&b"\x04\x82\x02\x58"[..], &[b'.'; 600], b"\x0c\x0ekafka.acme.com"].concat();
+    let certificate = message(11, &[&vector(3, &[&vector(3, &[&der])])]);
     let ticket = message(4, &[b"\0\0\0\x09", &vector(2, &[&[b'.'; 600], b"end-of-new-ticket"])]);
 
     let mut writer = CaptureWriter::new();
-    let mut connection = writer.open(40_000, 7000);
+    let mut connection = writer.open(40_000, 9092);
     writer.send(&mut connection, End::Client, &hello);
     for content in [certificate, ticket] {
         for part in content.chunks(512) {
@@ -126,8 +128,10 @@ fn tickets_binders_and_premaster_secrets_are_overwritten() {
     ] {
         extracts.assert_overwritten(secret);
     }
-    extracts.assert_kept("broker.example");
-    extracts.assert_kept("certificate");
+    for name in ["broker.example", "kafka.acme.com"] {
+        extracts.assert_overwritten(name);
+        extracts.assert_kept(extracts.made_up(name));
+    }
 }
 
 #[test]
@@ -135,7 +139,7 @@ fn a_ticket_after_a_gap_is_not_taken_for_the_rest_of_a_certificate() {
     let certificate = message(11, &[&[b'.'; 900]]);
     let ticket = message(4, &[b"\0\0\0\x09", &vector(2, &[b"new-ticket"])]);
     let mut writer = CaptureWriter::new();
-    let mut connection = writer.open(40_000, 7000);
+    let mut connection = writer.open(40_000, 9092);
     writer.send(&mut connection, End::Client, &client_hello(&[]));
     writer.send(&mut connection, End::Server, &handshake_record(&certificate[..512]));
     connection.lose(End::Server, handshake_record(&certificate[512..]).len());

@@ -1,0 +1,112 @@
+//! Reads the captures again, and passes on the selected packets.
+
+use std::hash::BuildHasher;
+use std::io;
+use std::task::Poll;
+
+use foldhash::quality::FixedState;
+use kraft_protocol::util::TimeDelta;
+use pcap_file::DataLink;
+
+use super::connection_map::{ConnectionMap, StreamSet};
+use super::require_unbroken;
+use crate::merge::{CaptureSource, MergedCaptures};
+use crate::packet::Packet;
+use crate::pipeline::{ProgressHandler, ReaderProgress};
+use crate::redact::FlowId;
+
+/// The frames of an extract.
+#[derive(PartialEq)]
+pub(super) enum FrameSelection {
+    /// Those of these connections and lookups.
+    Streams(StreamSet),
+    /// The same, and an empty frame at each end of the capture if that is far from them. The diagnosis needs to know for how
+    /// long nothing has happened.
+    StreamsAndEnds(StreamSet),
+    All,
+}
+
+impl FrameSelection {
+    pub(super) fn contains(&self, stream: Option<u32>) -> bool {
+        match self {
+            FrameSelection::Streams(streams) | FrameSelection::StreamsAndEnds(streams) => {
+                stream.is_some_and(|stream| streams.contains(&stream))
+            }
+            FrameSelection::All => true,
+        }
+    }
+}
+
+/// A hash by which a later pass knows that it reads the same packet.
+pub(super) fn fingerprint(packet: &Packet) -> u32 {
+    /// Enough for the addresses, the ports and the sequence number, also in a tunnel.
+    const HEADERS_LENGTH: usize = 128;
+
+    let headers = &packet.captured[..packet.captured.len().min(HEADERS_LENGTH)];
+    FixedState::default().hash_one((packet.time.0, packet.length, headers)) as u32
+}
+
+/// The captures, and what the first pass has learned about their frames.
+pub(super) struct Replay<'a, 'p> {
+    pub(super) sources: &'a [CaptureSource<'static>],
+    pub(super) map: &'a ConnectionMap,
+    pub(super) fingerprints: &'a [u32],
+    pub(super) on_progress: &'a mut ProgressHandler<'p>,
+}
+
+impl Replay<'_, '_> {
+    /// Calls `on_packet` with each selected packet and its flow.
+    ///
+    /// # Errors
+    /// Fails before a packet that the first pass has not seen in this place, and if `on_packet` fails.
+    pub(super) fn run(
+        &mut self,
+        selection: &FrameSelection,
+        mut on_packet: impl FnMut(Packet, Option<FlowId>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        const MIN_SILENCE: TimeDelta = TimeDelta::from_millis(1000);
+
+        let changed = || io::Error::other("A capture has changed while it was read. Copy it first");
+        let sources = self.sources.iter().map(CaptureSource::again);
+        let mut captures = MergedCaptures::new(sources.collect::<io::Result<_>>()?)?;
+        let has_ends = matches!(selection, FrameSelection::StreamsAndEnds(_));
+        let mut start = None;
+        let mut last_selected = None;
+        for (frame, expected) in (1..).zip(self.fingerprints) {
+            let Poll::Ready(Some(merged)) = captures.next_packet(&mut |_| {}) else {
+                return Err(changed());
+            };
+            let packet = merged.packet;
+            if fingerprint(&packet) != *expected {
+                return Err(changed());
+            }
+
+            let start = *start.get_or_insert_with(|| emptied(&packet));
+            let is_last = frame as usize == self.fingerprints.len();
+            let flow = self.map.flow_of(frame);
+            if selection.contains(flow.map(|flow| flow.stream)) {
+                if has_ends && last_selected.is_none() && packet.time - start.time >= MIN_SILENCE {
+                    on_packet(start, None)?;
+                }
+                last_selected = Some(packet.time);
+                on_packet(packet, flow)?;
+            } else if has_ends && is_last && last_selected.is_some_and(|time| packet.time - time >= MIN_SILENCE) {
+                on_packet(emptied(&packet), None)?;
+            }
+            require_unbroken((self.on_progress)(ReaderProgress::of(&captures, false).as_pass(1)))?;
+        }
+        Ok(())
+    }
+}
+
+/// A packet with only the time and the length of another. Its `EtherType` is the one for local experiments.
+fn emptied(packet: &Packet) -> Packet<'static> {
+    const HEADER: &[u8] = &[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x88, 0xb5];
+
+    Packet {
+        link: DataLink::ETHERNET,
+        time: packet.time,
+        captured: HEADER,
+        length: packet.length.max(HEADER.len() as u32),
+    }
+}

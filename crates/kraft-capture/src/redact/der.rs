@@ -1,0 +1,115 @@
+//! Keeps the structure and the dates of a certificate, a distinguished name or an OCSP response, and replaces the names in
+//! it. Keys, serial numbers, key ids and signatures become zeros. Sources: X.690 and RFC 5280.
+
+use kraft_protocol::redact::{CleanCopy, FILLER, Pseudonyms, TextKind};
+
+mod tag {
+    pub(super) const BOOLEAN: u8 = 0x01;
+    pub(super) const INTEGER: u8 = 0x02;
+    pub(super) const BIT_STRING: u8 = 0x03;
+    pub(super) const OCTET_STRING: u8 = 0x04;
+    pub(super) const OBJECT_ID: u8 = 0x06;
+    pub(super) const UTF8_STRING: u8 = 0x0c;
+    pub(super) const PRINTABLE_STRING: u8 = 0x13;
+    pub(super) const TELETEX_STRING: u8 = 0x14;
+    pub(super) const IA5_STRING: u8 = 0x16;
+    pub(super) const UTC_TIME: u8 = 0x17;
+    pub(super) const GENERALIZED_TIME: u8 = 0x18;
+    pub(super) const SEQUENCE: u8 = 0x30;
+    pub(super) const EMAIL_ADDRESS: u8 = 0x81;
+    pub(super) const DNS_NAME: u8 = 0x82;
+    pub(super) const URI: u8 = 0x86;
+    pub(super) const IP_ADDRESS: u8 = 0x87;
+    pub(super) const VERSION: u8 = 0xa0;
+    /// The bit of a value that consists of other values.
+    pub(super) const CONSTRUCTED: u8 = 0x20;
+}
+
+/// The starts of the object ids that standards define. Others may have the number of a company, or of one of its servers.
+const STANDARD_IDS: [&[u8]; 8] = [
+    b"\x55",                             // 2.5, X.500
+    b"\x2a\x86\x48\x86\xf7\x0d\x01",     // 1.2.840.113549.1, PKCS
+    b"\x2a\x86\x48\xce",                 // 1.2.840.10040 and 10045, DSA and elliptic curves
+    b"\x2b\x65",                         // 1.3.101, Edwards curves
+    b"\x2b\x81\x04",                     // 1.3.132, more curves
+    b"\x2b\x06\x01\x05\x05\x07",         // 1.3.6.1.5.5.7, PKIX
+    b"\x60\x86\x48\x01\x65\x03\x04",     // 2.16.840.1.101.3.4, the algorithms of NIST
+    b"\x09\x92\x26\x89\x93\xf2\x2c\x64", // 0.9.2342.19200300.100, domain components
+];
+
+/// A certificate has about ten levels.
+const MAX_DEPTH: u32 = 32;
+
+/// Cleans consecutive DER values, up to the first one with an invalid header. The copy must consist of zeros.
+pub(super) fn clean(values: &mut CleanCopy, pseudonyms: &mut Pseudonyms) {
+    clean_at_depth(values, pseudonyms, 0);
+}
+
+/// The tag, the length of the header, and the length of the content of the first value.
+fn header(bytes: &[u8]) -> Option<(u8, usize, usize)> {
+    match *bytes {
+        [tag, length @ 0..=0x7f, ..] => Some((tag, 2, length.into())),
+        [tag, 0x81, length, ..] => Some((tag, 3, length.into())),
+        [tag, 0x82, high, low, ..] => Some((tag, 4, u16::from_be_bytes([high, low]).into())),
+        _ => None,
+    }
+}
+
+fn clean_at_depth(values: &mut CleanCopy, pseudonyms: &mut Pseudonyms, depth: u32) {
+    let mut at = 0;
+    while let Some((tag, header_length, length)) = values.source.get(at..).and_then(header) {
+        values.keep(at..at + header_length);
+        let mut content = values.part(at + header_length..at + header_length + length);
+        at += header_length + length;
+        match (tag, content.source) {
+            (tag::VERSION, [tag::INTEGER, 1, _]) => content.keep(0..length),
+            _ if depth >= MAX_DEPTH => {}
+            _ if tag & tag::CONSTRUCTED != 0 => clean_at_depth(&mut content, pseudonyms, depth + 1),
+            // The start of a name that is cut off may be the start of an address.
+            _ if content.source.len() < length => {}
+            // The flags of `keyUsage`.
+            (tag::BIT_STRING, [_, _] | [_, _, _]) => content.keep(0..length),
+            (tag::BIT_STRING, [0, inner @ ..]) if is_one_value(inner) => {
+                clean_at_depth(&mut content.skip(1), pseudonyms, depth + 1);
+            }
+            (tag::OCTET_STRING, inner) if is_one_value(inner) => clean_at_depth(&mut content, pseudonyms, depth + 1),
+            _ => clean_primitive(tag, &mut content, pseudonyms),
+        }
+    }
+}
+
+/// Whether the content of a string is DER again, as that of an extension and an RSA key is. Wireshark expects it to stay so.
+fn is_one_value(bytes: &[u8]) -> bool {
+    header(bytes).is_some_and(|(tag, header_length, length)| {
+        let is_usual = matches!(tag, tag::SEQUENCE | tag::INTEGER..=tag::OBJECT_ID | tag::IA5_STRING);
+        is_usual && header_length + length == bytes.len()
+    })
+}
+
+fn clean_primitive(tag: u8, content: &mut CleanCopy, pseudonyms: &mut Pseudonyms) {
+    let source = content.source;
+    match (tag, source.len()) {
+        (tag::BOOLEAN, 1) | (tag::UTC_TIME, 13) | (tag::GENERALIZED_TIME, 15) => content.keep(0..source.len()),
+        (tag::OBJECT_ID, _) if STANDARD_IDS.iter().any(|start| source.starts_with(start)) => {
+            content.keep(0..source.len());
+        }
+        (tag::OBJECT_ID, _) => content.clean.fill(FILLER),
+        // DER allows no leading zeros.
+        (tag::INTEGER, _) => content.put(0, &[1]),
+        (tag::IP_ADDRESS, _) => pseudonyms.clean_address(content),
+        // The serial number of the issuer has the same tag, but no such length and letters.
+        (tag::DNS_NAME, 3..) if source.iter().all(u8::is_ascii_graphic) => {
+            pseudonyms.clean_text(content, TextKind::Name);
+        }
+        (
+            tag::UTF8_STRING
+            | tag::PRINTABLE_STRING
+            | tag::TELETEX_STRING
+            | tag::IA5_STRING
+            | tag::EMAIL_ADDRESS
+            | tag::URI,
+            _,
+        ) => pseudonyms.clean_text(content, TextKind::Id),
+        _ => {}
+    }
+}

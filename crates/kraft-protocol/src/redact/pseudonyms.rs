@@ -1,0 +1,229 @@
+//! The one way in which text and addresses get into an extract.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use data_encoding::BASE64URL_NOPAD;
+use foldhash::{HashMap, HashSet};
+
+use super::addresses::AddressTable;
+use super::copy::CleanCopy;
+use super::spelling::replace_address;
+use super::words::{MAX_DIGITS, WordTable, is_in_word};
+
+/// The length of a UUID in Kafka's form, which is base64.
+const KAFKA_UUID_LENGTH: usize = 22;
+
+/// What a string is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TextKind {
+    /// The name of a host, a topic, a group, a client, a header or an authenticated user.
+    Name,
+    /// Another name or id, or a keyword.
+    Id,
+    /// A message for people, or the value of a config.
+    Text,
+}
+
+/// Replaces the words and addresses of one extract, each always in the same way.
+#[derive(Default)]
+pub struct Pseudonyms {
+    words: WordTable,
+    addresses: AddressTable,
+    /// Whether all addresses stay, and each [`TextKind::Name`].
+    keeps_names: bool,
+    /// The names that stay wherever they stand whole.
+    kept: HashSet<String>,
+    /// The replacement of each name and id so far.
+    names: HashMap<Box<[u8]>, String>,
+}
+
+impl Pseudonyms {
+    /// Lets all addresses stay, and each [`TextKind::Name`].
+    pub fn keep_names(&mut self) {
+        self.keeps_names = true;
+    }
+
+    /// Whether [`keep_names`](Pseudonyms::keep_names) was called.
+    pub const fn keeps_names(&self) -> bool {
+        self.keeps_names
+    }
+
+    /// Lets a name or an address stay wherever it stands whole. Call this before anything is replaced.
+    pub fn keep(&mut self, name: &str) {
+        if let Ok(address) = name.parse::<IpAddr>() {
+            self.addresses.kept.insert(address.to_canonical());
+        } else if !name.is_empty() && !self.kept.contains(name) {
+            self.words.reserve(name);
+            self.kept.insert(name.to_owned());
+        }
+    }
+
+    /// Writes the replacement of a string. Bytes that are no text are left as they are in the copy.
+    pub fn clean_text(&mut self, copy: &mut CleanCopy, kind: TextKind) {
+        let stays = self.keeps_names && kind == TextKind::Name;
+        if let (Some(known), false) = (self.names.get(copy.source), stays) {
+            return copy.put(0, known.as_bytes());
+        }
+        let Some(text) = as_text(copy.source) else { return };
+        if stays {
+            return copy.keep(0..usize::MAX);
+        }
+        let mut replaced = self.replace(text);
+        if kind == TextKind::Id && text.len() == KAFKA_UUID_LENGTH && BASE64URL_NOPAD.decode(copy.source).is_ok() {
+            // Only four letters can end a cluster id.
+            replaced.replace_range(KAFKA_UUID_LENGTH - 1.., &text[KAFKA_UUID_LENGTH - 1..]);
+        }
+        copy.put(0, replaced.as_bytes());
+        if kind != TextKind::Text {
+            self.names.insert(copy.source.into(), replaced);
+        }
+    }
+
+    /// Writes the replacement of an address of 4 or 16 bytes. Other bytes are left as they are in the copy.
+    pub fn clean_address(&mut self, copy: &mut CleanCopy) {
+        let ipv4 = <[u8; 4]>::try_from(copy.source).map(IpAddr::from);
+        let Ok(old) = ipv4.or_else(|_| <[u8; 16]>::try_from(copy.source).map(IpAddr::from)) else {
+            return;
+        };
+        match self.address(old) {
+            IpAddr::V4(new) => copy.put(0, &new.octets()),
+            IpAddr::V6(new) => copy.put(0, &new.octets()),
+        }
+    }
+
+    fn address(&mut self, address: IpAddr) -> IpAddr {
+        if self.keeps_names {
+            address
+        } else {
+            self.addresses.replace(address)
+        }
+    }
+
+    /// Returns a text of the same length, in which only punctuation, harmless words, and the names that are kept stay.
+    pub fn replace(&mut self, text: &str) -> String {
+        let mut out = String::with_capacity(text.len());
+        // The start of the word that has been passed, but not written yet.
+        let mut word_start = None;
+        let mut at = 0;
+        while let Some(character) = text[at..].chars().next() {
+            let whole = self.replace_whole(text, at);
+            if whole.is_none() && is_in_word(character) {
+                word_start.get_or_insert(at);
+                at += character.len_utf8();
+                continue;
+            }
+            if let Some(start) = word_start.take() {
+                self.write_word(text, start, at, &mut out);
+            }
+            match whole {
+                Some(whole) => out += &whole,
+                None => out.push(character),
+            }
+            at = out.len();
+        }
+        if let Some(start) = word_start {
+            self.write_word(text, start, at, &mut out);
+        }
+        out
+    }
+
+    /// The replacement of something at an offset that spans several words: a name that is kept, an address, or a long number.
+    fn replace_whole(&mut self, text: &str, at: usize) -> Option<String> {
+        if let Some(name) = self.kept_name_at(text, at) {
+            return Some(name.to_owned());
+        }
+        let (before, rest) = text.split_at(at);
+        let address = replace_address(before.bytes().next_back(), rest, &mut |address| self.address(address));
+        if address.is_some() || before.ends_with(is_in_word) {
+            return address;
+        }
+        let mut made_up = String::new();
+        self.words.write(grouped_number(rest)?, &mut made_up);
+        Some(made_up)
+    }
+
+    fn write_word(&mut self, text: &str, start: usize, end: usize, out: &mut String) {
+        const UNITS: [&str; 2] = [" bytes", " ms"];
+
+        let word = &text[start..end];
+        let is_amount = word.bytes().all(|byte| byte.is_ascii_digit())
+            && text[..start].ends_with(' ')
+            && UNITS.iter().any(|unit| text[end..].starts_with(unit));
+        if is_amount {
+            out.push_str(word);
+        } else {
+            self.words.write(word, out);
+        }
+    }
+
+    /// The name that is kept and stands whole at an offset of a text. It may have the ending of a partition or a member id.
+    fn kept_name_at<'t>(&self, text: &'t str, at: usize) -> Option<&'t str> {
+        if self.kept.is_empty() || text[..at].ends_with(is_in_name) {
+            return None;
+        }
+        let rest = &text[at..];
+        let run = rest.split(|character| !is_in_name(character)).next()?;
+        // Only the whole text can be a name with other characters, such as spaces.
+        let candidates = [if at == 0 { rest } else { run }, run, run.trim_end_matches('.')];
+        let mut names = candidates.into_iter().flat_map(|name| [name, without_ending(name)]);
+        names.find(|name| self.kept.contains(*name))
+    }
+
+    /// Each name and address that was replaced so far, by its replacement.
+    pub fn originals(&self) -> BTreeMap<String, String> {
+        let names = self.names.iter();
+        let names = names.map(|(old, new)| (new.clone(), String::from_utf8_lossy(old).into_owned()));
+        let addresses = self.addresses.made_up.iter();
+        let addresses = addresses.map(|(old, new)| (new.to_string(), old.to_string()));
+        names.chain(addresses).filter(|(new, old)| new != old).collect()
+    }
+}
+
+/// The long number at the start of a text, if it is written in short groups, as that of a phone, a card or an account is.
+fn grouped_number(text: &str) -> Option<&str> {
+    /// A date has one less.
+    const MIN_DIGITS: usize = 9;
+
+    let mut end = 0;
+    let mut digits = 0;
+    for group in text.split_inclusive(|character| !is_in_word(character)) {
+        let number = group.trim_end_matches(|character| !is_in_word(character));
+        if !(2..=MAX_DIGITS).contains(&number.len()) || !number.bytes().all(|byte| byte.is_ascii_digit()) {
+            break;
+        }
+        end += usize::from(end > 0) + number.len();
+        digits += number.len();
+        if !group.ends_with([' ', '-', '.', '_']) {
+            break;
+        }
+    }
+    (digits >= MIN_DIGITS).then(|| &text[..end])
+}
+
+/// Whether a character can be a part of the name of a host or a topic.
+fn is_in_name(character: char) -> bool {
+    is_in_word(character) || ".-_".contains(character)
+}
+
+/// A name without the UUID that makes a member id of it, or without the number of a partition.
+fn without_ending(name: &str) -> &str {
+    const UUID_LENGTH: usize = 36;
+
+    let before_uuid = name
+        .split_at_checked(name.len().saturating_sub(UUID_LENGTH))
+        .filter(|(_, end)| uuid::Uuid::try_parse(end).is_ok())
+        .and_then(|(start, _)| start.strip_suffix('-'));
+    let before_number = || {
+        let (start, number) = name.rsplit_once('-')?;
+        number.parse::<u16>().ok().map(|_| start)
+    };
+    before_uuid.or_else(before_number).unwrap_or(name)
+}
+
+/// Returns bytes as text if they are UTF-8 without control characters, other than line breaks and tabs. A string with a wrong
+/// length swallows the lengths of the next fields, which show as such characters.
+pub(super) fn as_text(bytes: &[u8]) -> Option<&str> {
+    let is_binary = |character: char| character.is_control() && !character.is_ascii_whitespace();
+    std::str::from_utf8(bytes).ok().filter(|text| !text.contains(is_binary))
+}
