@@ -101,11 +101,11 @@ fn the_ci_job_fails_if_the_tests_fail_or_the_traffic_has_a_problem_or_has_change
     // A file cannot be run while a process has it open for writing, and other tests start processes. So a shell writes it.
     // Like the real one, this dumpcap runs until it is stopped.
     const WRITE_DUMPCAP: &str = r#"printf '#!/bin/sh\ncat "%s"\nexec sleep 60\n' "$0" >dumpcap && chmod +x dumpcap"#;
-    let mut steps = example("In CI", "yaml").lines();
-    let last_step = steps.rfind(|line| line.contains("- run: "));
-    let (_, command) = last_step
-        .and_then(|step| step.split_once(": "))
-        .expect("the job runs a command");
+    let steps = example("In CI", "yaml").lines();
+    let commands = Vec::from_iter(steps.filter_map(|line| Some(line.split_once("- run: ")?.1)));
+    let [.., command, after_failure] = commands[..] else {
+        panic!("the job should run commands");
+    };
 
     for (capture, program, status, expected) in [
         ("runs/checkout-2.pcapng", "true", 0, "No problems detected"),
@@ -130,5 +130,7 @@ fn the_ci_job_fails_if_the_tests_fail_or_the_traffic_has_a_problem_or_has_change
         );
         assert_eq!(outcome.status, status, "{outcome:?}");
         assert!(outcome.stdout.contains(expected), "{outcome:?}");
+        let outcome = run_in(&folder, "sh", &["-c", after_failure]);
+        assert!(folder.join("extract.pcapng").exists(), "{outcome:?}");
     }
 }
