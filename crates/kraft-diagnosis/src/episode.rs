@@ -119,6 +119,8 @@ pub struct Failure {
     pub(crate) seen_in: Option<ClusterKey>,
     /// The cluster that was last seen on the hosts around that server at the time, if its id was known.
     pub(crate) seen_beside: Option<ClusterKey>,
+    /// The cause of an episode that this one replaces at the end of the capture. The log has the occurrences under that id.
+    pub earlier_cause: Option<FindingId>,
     /// The step of joining that fails, in case the component is a node.
     pub(crate) step: Option<JoinStep>,
     /// For a connection that fails, how it ends: `refused`.
@@ -173,6 +175,7 @@ impl Failure {
             attributes: Attributes::default(),
             seen_in: None,
             seen_beside: None,
+            earlier_cause: None,
             step: symptom.step,
             outcome: None,
             max_gap: EPISODE_GAP,

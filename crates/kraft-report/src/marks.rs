@@ -204,8 +204,8 @@ fn marked_frames(
         };
         let reason = words(&reason_of_occurrence(member));
         // Many members may share a finding.
-        let is_new = findings.insert(member.headline.id);
-        let of_finding = if is_new { logged.get(&member.headline.id) } else { None };
+        let id = member.episode.failure.earlier_cause.unwrap_or(member.headline.id);
+        let of_finding = if findings.insert(id) { logged.get(&id) } else { None };
         for frame in occurrences(member, observed, of_finding.map_or(&[], Vec::as_slice), entry) {
             mark(frame, &reason);
             messages.extend(pdus.in_frame(frame));

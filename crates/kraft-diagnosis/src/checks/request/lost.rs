@@ -18,8 +18,8 @@ use super::errors::{REQUESTS_REJECTED, REQUESTS_RETRIED};
 use super::irreversible::FENCED;
 use crate::checks::words::{counted, topic};
 use crate::{
-    Argument, Certainty, Circumstance, Component, Detail, Failure, FailureSink, Finalizer, Finding, LoggedFinding,
-    Persistence, RuleRole, Sentence, say,
+    Argument, Certainty, Circumstance, Component, Detail, Failure, FailureSink, Finalizer, LoggedFinding, Persistence,
+    RuleRole, Sentence, say,
 };
 
 /// The maximum number of episodes that are added without replacing one. A report has no room for more entries.
@@ -124,14 +124,20 @@ impl Loss {
         };
         let records = batches.iter().map(|lost| lost.records).sum();
         let text = self.describe(records, None);
+        let best = best_cause(causes, last);
+        let failure_of = |lost| {
+            let mut failure = self.failure(lost, text.clone());
+            failure.earlier_cause = best.map(|cause| cause.id);
+            failure
+        };
         for lost in earlier {
-            out.failure(self.requests(), self.failure(lost, text.clone()));
+            out.failure(self.requests(), failure_of(lost));
         }
-        let mut open = out.failure(self.requests(), self.failure(last, text));
+        let mut open = out.failure(self.requests(), failure_of(last));
 
         let violations = causes.iter().filter(|cause| cause.finding.rule.violation.is_some());
         open.explained_by(violations.map(|violation| violation.id));
-        let Some(mut cause) = best_cause(causes, last) else {
+        let Some(mut cause) = best.map(|cause| cause.finding.clone()) else {
             return;
         };
         // A finding that names no cause replaces the text of its symptom, so it needs the number of records, too.
@@ -173,8 +179,8 @@ impl Loss {
     }
 }
 
-/// A copy of the latest of the most certain causes that fit some lost records.
-fn best_cause(causes: &[Arc<LoggedFinding>], lost: &LostRecords) -> Option<Finding> {
+/// The latest of the most certain causes that fit some lost records.
+fn best_cause<'a>(causes: &'a [Arc<LoggedFinding>], lost: &LostRecords) -> Option<&'a Arc<LoggedFinding>> {
     let fits = |cause: &&Arc<LoggedFinding>| {
         let is_of_user = cause.finding.text.user().is_none_or(|user| Some(user) == lost.user);
         cause.finding.rule.role == RuleRole::Cause && cause.origin.attributes.error == Some(lost.error) && is_of_user
@@ -187,5 +193,5 @@ fn best_cause(causes: &[Arc<LoggedFinding>], lost: &LostRecords) -> Option<Findi
             cause.occurrences.last.frame,
         )
     };
-    Some(causes.iter().filter(fits).max_by_key(rank)?.finding.clone())
+    causes.iter().filter(fits).max_by_key(rank)
 }
