@@ -362,7 +362,7 @@ impl<'a> EntryBuilder<'a> {
             pause: main.episode.failure.is_pause(),
             damage: group.members.iter().any(|member| member.is_damage()),
             errors: distinct_errors(group),
-            preceded_by: self.changes.before(group),
+            preceded_by: self.changes.before(group, |text| text_of(text, self.state)),
             remedy,
             generic_remedy: generic_remedy(&main.headline, names),
             who: parties

@@ -2,7 +2,7 @@
 //! of its topics, groups or clients. That is only the order of events, and no cause.
 
 use foldhash::HashSet;
-use kraft_diagnosis::{Argument, EntryGroup, say};
+use kraft_diagnosis::{Argument, EntryGroup, Sentence, say};
 use kraft_protocol::schema::values::{RESOURCE_TYPES, enum_name};
 use kraft_protocol::util::{FrameRef, Name, RedactableText, Timestamp};
 use kraft_state::facts::{Acl, ChangeSubject, ChangeValue, ClientKey, ClusterChange, QuotaEntity, QuotaTarget};
@@ -10,7 +10,6 @@ use kraft_state::thresholds::LONG_AGO;
 use kraft_state::{RecordedChange, State};
 
 use crate::changes::describe_cluster_change;
-use crate::entry::{MAX_LISTED, text_of};
 use crate::scope::Labels;
 
 /// A change of the cluster shortly before an [`Entry`](crate::Entry) began. It need not be the cause.
@@ -41,7 +40,13 @@ impl<'a> ChangeHistory<'a> {
     }
 
     /// The last few changes before an entry that concern it, oldest first.
-    pub(crate) fn before(&self, entry: &EntryGroup) -> Vec<PrecedingChange> {
+    pub(crate) fn before(
+        &self,
+        entry: &EntryGroup,
+        write: impl Fn(Sentence) -> RedactableText,
+    ) -> Vec<PrecedingChange> {
+        const MAX_CHANGES: usize = 3;
+
         let FrameRef { time: began, frame } = entry.span().first;
         let end = self
             .changes
@@ -55,7 +60,7 @@ impl<'a> ChangeHistory<'a> {
         let recent = self.changes[start..end].iter().rev();
         let concerning = recent.filter(|recorded| subjects.include(recorded.change.subject, self.state));
         let mut preceding = Vec::new();
-        for recorded in concerning.take(MAX_LISTED) {
+        for recorded in concerning.take(MAX_CHANGES) {
             let text = say!(
                 "{change}, {lead} earlier",
                 change = describe_cluster_change(recorded),
@@ -64,7 +69,7 @@ impl<'a> ChangeHistory<'a> {
             preceding.push(PrecedingChange {
                 time: recorded.at.time,
                 frame: recorded.at.frame,
-                text: text_of(text, self.state),
+                text: write(text),
             });
         }
         preceding.reverse();

@@ -6,15 +6,16 @@ use kraft_protocol::schema::messages::*;
 use kraft_protocol::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, PATTERN_TYPES, RESOURCE_TYPES, enum_name};
 use kraft_protocol::util::{Name, NameKind, NameTable};
 use kraft_protocol::views::{
-    AclEntry, AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, AnyMessage, Body,
-    ConfigChangeRequest, ConfigChangeResponse, CreateAclsRequest, CreateAclsResponse, CreatePartitionsRequest,
-    CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse, DeleteAclsResponse, DeleteGroupsResponse,
-    DeleteRecordsResponse, DeleteTopicsResponse, PartitionRecord,
+    AclEntry, AlterClientQuotasRequest, AlterClientQuotasResponse, AlterPartitionReassignmentsRequest,
+    AlterPartitionReassignmentsResponse, AnyMessage, Body, ConfigChangeRequest, ConfigChangeResponse,
+    CreateAclsRequest, CreateAclsResponse, CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest,
+    CreateTopicsResponse, DeleteAclsResponse, DeleteGroupsResponse, DeleteRecordsResponse, DeleteTopicsResponse,
+    PartitionRecord,
 };
 
 use super::errors::TopicPartition;
 use super::metadata::{named_partitions, resolve_topic};
-use super::quotas::{self, QuotaEntity};
+use super::quotas::{self, QuotaChange, QuotaEntity};
 use super::replicas::{BrokerIds, read_broker_ids};
 
 /// The ids of the requests that change the cluster.
@@ -209,7 +210,7 @@ pub(crate) fn requested(request: StructView, names: &NameTable) -> Vec<ClusterCh
     match Body::new(request) {
         Body::CreateTopicsRequest(request) => requested_topics(request, names),
         Body::CreatePartitionsRequest(request) => requested_partition_counts(request, names),
-        Body::AlterClientQuotasRequest(request) => quotas::requested(request, names),
+        Body::AlterClientQuotasRequest(request) => requested_quotas(request, names),
         Body::CreateAclsRequest(request) => requested_acls(request, names),
         Body::AlterPartitionReassignmentsRequest(request) => requested_reassignments(request, names),
         Body::AlterConfigsRequest(request) => requested_configs(request.into(), names),
@@ -275,7 +276,7 @@ pub(crate) fn confirmed(response: StructView, requested: &[ClusterChange], names
         }
         Body::AlterConfigsResponse(response) => altered_configs(response.into(), requested, names),
         Body::IncrementalAlterConfigsResponse(response) => altered_configs(response.into(), requested, names),
-        Body::AlterClientQuotasResponse(response) => quotas::confirmed(response, requested, names),
+        Body::AlterClientQuotasResponse(response) => confirmed_quotas(response, requested, names),
         Body::CreateAclsResponse(response) => created_acls(response, requested),
         Body::DeleteTopicsResponse(response) => deleted_topics(response, names),
         Body::DeleteGroupsResponse(response) => deleted_groups(response, names),
@@ -412,7 +413,7 @@ fn logged_change(record: Body, names: &NameTable) -> Option<ClusterChange> {
             let subject = config_subject(record.resource_type()?, record.resource_name(), record.name(), names)?;
             subject.becomes(config_change(None, record.value_field()?, names))
         }
-        Body::ClientQuotaRecord(record) => quotas::logged(record, names)?,
+        Body::ClientQuotaRecord(record) => quota_change(&quotas::logged(record, names)?, names),
         Body::AccessControlEntryRecord(record) => read_acl(record.into(), names)?.becomes(ChangeValue::Created(None)),
         Body::RemoveAccessControlEntryRecord(record) => {
             ChangeSubject::AclId(record.id()?).becomes(ChangeValue::Deleted)
@@ -519,4 +520,30 @@ fn read_acl(acl: AclEntry, names: &NameTable) -> Option<ChangeSubject> {
         operation: acl.operation()?,
         permission: acl.permission_type()?,
     }))
+}
+
+fn requested_quotas(request: AlterClientQuotasRequest, names: &NameTable) -> Vec<ClusterChange> {
+    let changes = quotas::requested(request, names).take(MAX_REQUESTED);
+    changes.map(|change| quota_change(&change, names)).collect()
+}
+
+fn confirmed_quotas(
+    response: AlterClientQuotasResponse,
+    requested: &[ClusterChange],
+    names: &NameTable,
+) -> Vec<ClusterChange> {
+    let accepted = quotas::accepted(response, names);
+    let is_accepted = |change: &&ClusterChange| match change.subject {
+        ChangeSubject::Quota(entity, _) => accepted.contains(&entity),
+        _ => false,
+    };
+    requested.iter().filter(is_accepted).cloned().collect()
+}
+
+fn quota_change(change: &QuotaChange, names: &NameTable) -> ClusterChange {
+    ChangeSubject::Quota(change.entity, change.name).becomes(match change.value {
+        None => ChangeValue::Deleted,
+        Some(number) if number as i64 as f64 == number => ChangeValue::Number(number as i64),
+        Some(number) => ChangeValue::Text(names.intern(NameKind::Keyword, number.to_string().as_bytes())),
+    })
 }

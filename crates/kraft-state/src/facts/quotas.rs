@@ -5,8 +5,6 @@ use kraft_protocol::bytes::FoundValue;
 use kraft_protocol::util::{Name, NameKind, NameTable};
 use kraft_protocol::views::{AlterClientQuotasRequest, AlterClientQuotasResponse, ClientQuotaRecord, QuotaEntityPart};
 
-use super::admin::{ChangeSubject, ChangeValue, ClusterChange, MAX_REQUESTED};
-
 /// The clients that a quota is for. A part that is `None` does not restrict them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct QuotaEntity {
@@ -45,37 +43,36 @@ impl QuotaEntity {
     }
 }
 
+/// A quota that is set or removed.
+pub(super) struct QuotaChange {
+    pub(super) entity: QuotaEntity,
+    /// The name of the quota, such as `producer_byte_rate`.
+    pub(super) name: Name,
+    /// `None` if the quota is removed.
+    pub(super) value: Option<f64>,
+}
+
 /// The changes that a request asks for.
-pub(super) fn requested(request: AlterClientQuotasRequest, names: &NameTable) -> Vec<ClusterChange> {
-    let changes = request.entries().flat_map(|entry| {
+pub(super) fn requested(request: AlterClientQuotasRequest, names: &NameTable) -> impl Iterator<Item = QuotaChange> {
+    request.entries().flat_map(move |entry| {
         let entity = QuotaEntity::read(entry.entity(), names);
         entry
             .ops()
             .filter_map(move |op| change(entity?, op.key()?, op.value()?, op.remove()?, names))
-    });
-    changes.take(MAX_REQUESTED).collect()
+    })
 }
 
-/// The `requested` changes that a response confirms.
-pub(super) fn confirmed(
-    response: AlterClientQuotasResponse,
-    requested: &[ClusterChange],
-    names: &NameTable,
-) -> Vec<ClusterChange> {
-    let accepted: HashSet<QuotaEntity> = response
+/// The entities whose changes a response confirms.
+pub(super) fn accepted(response: AlterClientQuotasResponse, names: &NameTable) -> HashSet<QuotaEntity> {
+    response
         .entries()
         .filter(|result| result.error_code() == Some(0))
         .filter_map(|result| QuotaEntity::read(result.entity(), names))
-        .collect();
-    let is_accepted = |change: &&ClusterChange| match change.subject {
-        ChangeSubject::Quota(entity, _) => accepted.contains(&entity),
-        _ => false,
-    };
-    requested.iter().filter(is_accepted).cloned().collect()
+        .collect()
 }
 
 /// The change in a record of the metadata log.
-pub(super) fn logged(record: ClientQuotaRecord, names: &NameTable) -> Option<ClusterChange> {
+pub(super) fn logged(record: ClientQuotaRecord, names: &NameTable) -> Option<QuotaChange> {
     let entity = QuotaEntity::read(record.entity(), names)?;
     change(entity, record.key()?, record.value()?, record.remove()?, names)
 }
@@ -86,15 +83,11 @@ fn change(
     value: FoundValue,
     is_removed: bool,
     names: &NameTable,
-) -> Option<ClusterChange> {
-    let subject = ChangeSubject::Quota(entity, names.intern(NameKind::Keyword, key));
+) -> Option<QuotaChange> {
     let number = f64::from_bits(value.int()? as u64);
-    let value = if is_removed {
-        ChangeValue::Deleted
-    } else if number as i64 as f64 == number {
-        ChangeValue::Number(number as i64)
-    } else {
-        ChangeValue::Text(names.intern(NameKind::Keyword, number.to_string().as_bytes()))
-    };
-    Some(subject.becomes(value))
+    Some(QuotaChange {
+        entity,
+        name: names.intern(NameKind::Keyword, key),
+        value: (!is_removed).then_some(number),
+    })
 }

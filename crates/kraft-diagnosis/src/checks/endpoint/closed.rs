@@ -62,6 +62,9 @@ rules! {
     /// authentication where the client has to send the next token.
     cause SASL_INCOMPLETE = "sasl_incomplete", Warn, Sequence,
         "SASL authentication was not completed", of_connection, observation;
+    /// Fires when a client disconnects after an ApiVersions response that has UNSUPPORTED_VERSION, and is not encoded in
+    /// version 0. The Java client reads such a response, but others do not.
+    cause REFUSAL_NOT_V0 = "api_versions_error_not_v0", "Server does not encode its ApiVersions error in version 0";
 }
 
 /// Checks the end of a connection that is beyond its setup. `known_cause` is one that an earlier check has found in the
@@ -517,4 +520,22 @@ fn describe_close(context: &EventContext, step: Step) -> Option<Finding> {
         FailedStep::new(step, Ending::ByServer).remedy()
     };
     Some(CLOSED_WITHOUT_RESPONSE.says(cause, remedy))
+}
+
+/// The cause for a client that disconnects after UNSUPPORTED_VERSION, if it may have been unable to read that response.
+pub(super) fn unreadable_refusal(context: &EventContext) -> Option<Finding> {
+    let version = context.connection?.session.api_versions_refusal?;
+    if version == 0 {
+        return None;
+    }
+    let cause = say!(
+        "{client} {LIKELY}cannot read that response: {server} encodes it as v{version}, but Kafka always uses v0 for this error",
+        LIKELY,
+        client = context.client,
+        server = context.server,
+        version
+    );
+    let remedy = "Fix or upgrade that server or proxy (KIP-511). Until then, limit the client to a version of ApiVersions \
+        that it supports";
+    Some(REFUSAL_NOT_V0.says(cause.likely(), remedy))
 }

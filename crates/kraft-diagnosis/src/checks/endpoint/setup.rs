@@ -13,7 +13,6 @@ use super::step::{
 };
 use super::{addresses, closed, connect, encrypted, foreign, step, tls, unanswered};
 use crate::checks::context::{EventContext, NetworkEvent};
-use crate::checks::request::versions;
 use crate::episode::REJECTED_OUTCOME;
 use crate::{
     Component, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, any_of,
@@ -177,9 +176,7 @@ fn cause(context: &EventContext, failed: FailedStep, episode: &Episode) -> Optio
         NetworkEvent::Tls(_) if failed.step == Step::LateHandshake => None,
         NetworkEvent::Tls(TlsEvent::Failed(handshake)) => tls::cause_of(handshake, context),
         NetworkEvent::ForeignResponse(protocol) => Some(foreign::cause(*protocol, context.server)),
-        _ if failed == FailedStep::new(Step::ApiVersionsRetry, Ending::ByClient) => {
-            versions::unreadable_refusal(context)
-        }
+        _ if failed == FailedStep::new(Step::ApiVersionsRetry, Ending::ByClient) => closed::unreadable_refusal(context),
         _ if failed.step == Step::SaslToken => closed::incomplete_login(context, episode.streak),
         _ if failed.ending == Ending::ByServer => closed::cause(context, failed.step, episode.streak),
         _ => unanswered::cause(context, episode.streak),

@@ -12,7 +12,7 @@ pub(crate) mod records;
 pub(crate) mod sasl;
 mod topics;
 pub(super) mod unexplained;
-pub(super) mod versions;
+mod versions;
 
 use kraft_protocol::util::{Direction, FindingId};
 use kraft_state::State;

@@ -7,18 +7,15 @@ use kraft_protocol::schema::removed_in_kafka_4;
 use kraft_state::State;
 use kraft_state::facts::ResponseError;
 
-use crate::checks::context::{Context, EventContext};
+use crate::checks::context::Context;
 use crate::checks::words::the_client;
-use crate::{Argument, Component, Finalizer, Finding, LIKELY, Recorder, Sentence, api_name, rules, say};
+use crate::{Argument, Component, Finalizer, Finding, Recorder, Sentence, api_name, rules, say};
 
 rules! {
     /// Fires when an ApiVersions response has UNSUPPORTED_VERSION. This is a normal step when the client is newer than
     /// the server. A client that does not retry with an older version gets `api_versions_abandoned`.
     note API_VERSIONS_UNSUPPORTED = "api_versions_unsupported", Note, Response,
         "ApiVersions version is not supported by the server", can_end, no_event;
-    /// Fires when a client disconnects after an ApiVersions response that has UNSUPPORTED_VERSION, and is not encoded in
-    /// version 0. The Java client reads such a response, but others do not.
-    cause REFUSAL_NOT_V0 = "api_versions_error_not_v0", "Server does not encode its ApiVersions error in version 0";
     /// Fires when an ApiVersions response has an error other than UNSUPPORTED_VERSION, such as INVALID_REQUEST for an
     /// invalid client software name or version.
     cause API_VERSIONS_FAILED = "api_versions_failed", Error, Response,
@@ -54,24 +51,6 @@ pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Findi
             .at(error.range, text, "")
             .once_per((context.facts.server, error.code)),
     )
-}
-
-/// The cause for a client that disconnects after UNSUPPORTED_VERSION, if it may have been unable to read that response.
-pub(in crate::checks) fn unreadable_refusal(context: &EventContext) -> Option<Finding> {
-    let version = context.connection?.session.api_versions_refusal?;
-    if version == 0 {
-        return None;
-    }
-    let cause = say!(
-        "{client} {LIKELY}cannot read that response: {server} encodes it as v{version}, but Kafka always uses v0 for this error",
-        LIKELY,
-        client = context.client,
-        server = context.server,
-        version
-    );
-    let remedy = "Fix or upgrade that server or proxy (KIP-511). Until then, limit the client to a version of ApiVersions \
-        that it supports";
-    Some(REFUSAL_NOT_V0.says(cause.likely(), remedy))
 }
 
 /// Notes the clients that work today, but would not after an upgrade of the brokers to Kafka 4 (KIP-896).
