@@ -76,11 +76,21 @@ pub fn keyed_record(key: &[u8], value: &[u8]) -> Vec<u8> {
     [&varint(body.len() as i32)[..], &body].concat()
 }
 
-/// A record with a key, and with one header whose key and value are both `header`.
+/// A record with a key, and with one header whose name is "header" and whose value is `header`.
 pub fn record_with_header(offset_delta: i32, key: &[u8], value: &[u8], header: &[u8]) -> Vec<u8> {
     let sized = |bytes: &[u8]| [&varint(bytes.len() as i32), bytes].concat();
     let start = [vec![0, 0], varint(offset_delta)].concat();
-    sized(&[start, sized(key), sized(value), varint(1), sized(header), sized(header)].concat())
+    sized(
+        &[
+            start,
+            sized(key),
+            sized(value),
+            varint(1),
+            sized(b"header"),
+            sized(header),
+        ]
+        .concat(),
+    )
 }
 
 /// A message of magic 1 with the offset 0. With a `codec`, its value has to be compressed messages.

@@ -30,6 +30,7 @@ pub(super) enum Treatment {
     Keep,
     ReplaceWords(TextKind),
     ReplaceAddress,
+    ReplaceUuid,
     Overwrite,
 }
 
@@ -40,7 +41,8 @@ pub(super) fn treatment_of(field: &FieldNode, previous_text: &[u8]) -> Treatment
     match field.value {
         // A checksum would confirm a guess of the bytes that it covers.
         Some(FieldValue::Int(_)) if matches!(spec.kind, FieldType::Crc) => Treatment::Overwrite,
-        Some(FieldValue::Int(_) | FieldValue::Bool(_) | FieldValue::Uuid | FieldValue::Null) => Treatment::Keep,
+        Some(FieldValue::Int(_) | FieldValue::Bool(_) | FieldValue::Null) => Treatment::Keep,
+        Some(FieldValue::Uuid) => Treatment::ReplaceUuid,
         Some(FieldValue::Text { .. }) => match as_text(content) {
             Some(value) if spec.style == FieldStyle::Config => treatment_of_config(previous_text, value),
             Some(_) => kind_of(field.id).map_or(Treatment::Overwrite, Treatment::ReplaceWords),

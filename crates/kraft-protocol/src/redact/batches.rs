@@ -72,7 +72,7 @@ impl BatchCleaner {
 
         let mut records = batch.skip(RECORDS_AT);
         match header.codec() {
-            None => clean_records(&mut records, header.is_control, names),
+            None => clean_records(&mut records, header.is_control, is_valid.then_some(names)),
             Some(codec) => self.clean_compressed(&mut records, codec, Content::Records(header.record_count()), names),
         }
         if is_valid {
@@ -132,10 +132,15 @@ impl BatchCleaner {
                     self.is_in_wrapper = true;
                     self.clean(&mut records, true, names);
                     self.is_in_wrapper = false;
+                    compress_like(codec, records.clean, data.source)
                 } else {
-                    clean_records(&mut records, false, names);
+                    // Filler compresses better than the made-up names of headers.
+                    [Some(names), None].into_iter().find_map(|names| {
+                        records.clean.fill(FILLER);
+                        clean_records(&mut records, false, names);
+                        compress_like(codec, records.clean, data.source)
+                    })
                 }
-                compress_like(codec, records.clean, data.source)
             }
         };
         // The records are too large to read, or a better compressor has written them.
@@ -157,8 +162,8 @@ impl BatchCleaner {
 }
 
 /// Cleans uncompressed records of magic 2, up to the first one whose lengths do not add up. After a wrong length, the next
-/// one would be a part of the data.
-fn clean_records(copy: &mut CleanCopy, is_control: bool, names: &mut Pseudonyms) {
+/// one would be a part of the data. Without `names`, the names of headers are overwritten.
+fn clean_records(copy: &mut CleanCopy, is_control: bool, mut names: Option<&mut Pseudonyms>) {
     let mut rest = copy.source;
     let mut end = 0;
     let mut contents = Vec::new();
@@ -189,7 +194,9 @@ fn clean_records(copy: &mut CleanCopy, is_control: bool, names: &mut Pseudonyms)
                 content.put(0, schema_prefix(content.source));
             }
         }
-        fields.visit_headers(|name, _| names.clean_text(&mut copy.part(copy.range_of(name)), TextKind::Name));
+        if let Some(names) = &mut names {
+            fields.visit_headers(|name, _| names.clean_text(&mut copy.part(copy.range_of(name)), TextKind::Name));
+        }
     }
     // With its length, a record that is cut off stays one.
     let continued = copy.source[end..].iter().take(4).take_while(|byte| **byte >= 0x80);

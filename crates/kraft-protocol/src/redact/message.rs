@@ -102,6 +102,7 @@ impl MessageCleaner {
             Treatment::Keep => copy.keep(content),
             Treatment::ReplaceWords(kind) => self.pseudonyms.clean_text(&mut copy.part(content), kind),
             Treatment::ReplaceAddress => self.pseudonyms.clean_address(&mut copy.part(content)),
+            Treatment::ReplaceUuid => self.pseudonyms.clean_uuid(&mut copy.part(content)),
             Treatment::Overwrite => return self.clean_inside(copy, field, content),
         }
         if HEADER_ENDS.contains(&field.id) {

@@ -5,11 +5,14 @@ use std::net::IpAddr;
 
 use data_encoding::BASE64URL_NOPAD;
 use foldhash::{HashMap, HashSet};
+use uuid::{Uuid, Variant, Version};
 
 use super::addresses::AddressTable;
 use super::copy::CleanCopy;
+use super::random::Random;
 use super::spelling::replace_address;
 use super::words::{MAX_DIGITS, WordTable, is_in_word};
+use crate::util::text::kafka_uuid;
 
 /// The length of a UUID in Kafka's form, which is base64.
 const KAFKA_UUID_LENGTH: usize = 22;
@@ -36,6 +39,9 @@ pub struct Pseudonyms {
     kept: HashSet<String>,
     /// The replacement of each name and id so far.
     names: HashMap<Box<[u8]>, String>,
+    /// The replacement of each UUID that is not random.
+    uuids: HashMap<[u8; 16], [u8; 16]>,
+    random: Random,
 }
 
 impl Pseudonyms {
@@ -90,6 +96,21 @@ impl Pseudonyms {
             IpAddr::V4(new) => copy.put(0, &new.octets()),
             IpAddr::V6(new) => copy.put(0, &new.octets()),
         }
+    }
+
+    /// Writes a UUID, or its replacement. Those of Kafka are random or reserved, but other servers may derive one from a name.
+    pub(super) fn clean_uuid(&mut self, copy: &mut CleanCopy) {
+        let Ok(old) = <[u8; 16]>::try_from(copy.source) else {
+            return;
+        };
+        let uuid = Uuid::from_bytes(old);
+        let is_random = uuid.get_version() == Some(Version::Random) && uuid.get_variant() == Variant::RFC4122;
+        let is_reserved = uuid.as_u128() <= u8::MAX.into();
+        if is_random || is_reserved || self.keeps_names || self.kept.contains(&kafka_uuid(old).to_string()) {
+            return copy.put(0, &old);
+        }
+        let draw = || std::array::from_fn(|_| self.random.within(0..=0xff) as u8);
+        copy.put(0, self.uuids.entry(old).or_insert_with(draw));
     }
 
     fn address(&mut self, address: IpAddr) -> IpAddr {
@@ -176,7 +197,13 @@ impl Pseudonyms {
         let names = names.map(|(old, new)| (new.clone(), String::from_utf8_lossy(old).into_owned()));
         let addresses = self.addresses.made_up.iter();
         let addresses = addresses.map(|(old, new)| (new.to_string(), old.to_string()));
-        names.chain(addresses).filter(|(new, old)| new != old).collect()
+        let uuids = self.uuids.iter();
+        let uuids = uuids.map(|(old, new)| (kafka_uuid(*new).to_string(), kafka_uuid(*old).to_string()));
+        names
+            .chain(addresses)
+            .chain(uuids)
+            .filter(|(new, old)| new != old)
+            .collect()
     }
 }
 
@@ -212,7 +239,7 @@ fn without_ending(name: &str) -> &str {
 
     let before_uuid = name
         .split_at_checked(name.len().saturating_sub(UUID_LENGTH))
-        .filter(|(_, end)| uuid::Uuid::try_parse(end).is_ok())
+        .filter(|(_, end)| Uuid::try_parse(end).is_ok())
         .and_then(|(start, _)| start.strip_suffix('-'));
     let before_number = || {
         let (start, number) = name.rsplit_once('-')?;

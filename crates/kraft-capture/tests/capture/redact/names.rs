@@ -104,7 +104,11 @@ fn leaks(reader: Reader, capture: &Path) -> Vec<String> {
         content.texts.contains(text) && texts.iter().any(|other| other != text && differs_little(text, other))
     };
     let is_there = |text: &&String| {
-        let is_word = |at: &usize| bytes[*at..].starts_with(text.as_bytes());
+        let is_word = |at: &usize| {
+            // `proto` is a name, and `protocol` is one of Kafka's words.
+            let rest = bytes[*at..].strip_prefix(text.as_bytes());
+            rest.is_some_and(|rest| text.len() > MIN_LENGTH || !rest.first().is_some_and(u8::is_ascii_lowercase))
+        };
         content.texts.contains(*text) || (text.parse::<IpAddr>().is_err() && places.iter().any(is_word))
     };
     texts

@@ -178,12 +178,21 @@ fn of_udp_only_the_lookups_of_kafkas_servers_stay() {
         let answer = b"\xc0\x29\0\x01\0\x01\0\0\0\x09\0\x04";
         [header, question.as_bytes(), &alias, answer, &octets(address)].concat()
     };
+    let response = |parts: &[&[u8]]| {
+        let mut frame = Vec::new();
+        let to_client = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4([10, 20, 0, 53], [10, 20, 0, 1], 64);
+        to_client
+            .udp(53, 50_000)
+            .write(&mut frame, &parts.concat())
+            .expect("it fits");
+        frame
+    };
     let mut frames = conversation_after(&[]);
     let others = [
         udp(514, &[SECRET.as_bytes()]),
-        udp(53, &[header, b"\x05kafka\0\0\x10\0\x01", text]),
-        udp(53, &[&lookup("extra", "other", "192.0.2.80")]),
-        udp(53, &[&lookup("acmes", "front", "10.20.0.2"), text]),
+        response(&[header, b"\x05kafka\0\0\x10\0\x01", text]),
+        response(&[&lookup("extra", "other", "192.0.2.80")]),
+        response(&[&lookup("acmes", "front", "10.20.0.2"), text]),
     ];
     let (time, count) = (frames[0].0, frames.len() as u32);
     frames.splice(0..0, others.map(|frame| (time, frame)));

@@ -6,7 +6,7 @@ use kraft_capture::report_from;
 use kraft_testing::capture_writer::{CaptureWriter, End, tcp_segments};
 use kraft_testing::extracts::BothExtracts;
 use kraft_testing::recordings::read_capture;
-use kraft_testing::secrets_capture::{ON_OTHER_PORT, SecretsCapture, VARIETY, parts_of, report_of};
+use kraft_testing::secrets_capture::{ON_OTHER_PORT, SecretsCapture, VARIETY};
 
 use super::messages::assert_records_overwritten;
 
@@ -77,11 +77,11 @@ fn no_original_secret_or_ciphertext_stays() {
 }
 
 #[test]
-fn another_protocol_inside_tls_is_still_not_taken_for_kafka() {
-    let extracts = BothExtracts::with_names(&read_capture("captures/tls/https.pcapng"));
-    let original = report_of(&parts_of("captures/tls/https.pcapng"));
+fn another_protocol_inside_tls_is_left_out_with_its_secrets() {
+    let extracts = BothExtracts::of(&read_capture("captures/tls/https.pcapng"));
+    extracts.assert_overwritten("CLIENT_");
     let report = report_from(&extracts.redacted[..]).expect("it is a capture");
-    assert_eq!(report.to_string(), original.to_string());
+    assert_eq!(report.capture.frames, 0);
 }
 
 #[test]
