@@ -107,27 +107,28 @@ fn extract_users(test: &str, options: &[&str]) -> (String, usize) {
 fn the_command_says_what_is_left_and_lists_the_users() {
     let (stderr, passwords) = extract_users("extract-users", &[]);
     expect![[r#"
+        kraftshark: Records and credentials are overwritten, and names and addresses are made up. The file still has lengths, times, ports, short numbers, punctuation, and Kafka's own words.
     "#]]
     .assert_eq(&stderr);
     assert_eq!(passwords, 0);
 
     let (stderr, passwords) = extract_users("extract-users", &["--keep-names"]);
     expect![[r#"
-        kraftshark: Records and credentials are overwritten. The file still has addresses, the names of hosts, topics, groups, clients and users, the servers' error messages, certificates, and lengths.
+        kraftshark: Records and credentials are overwritten. The file still has all addresses, and the names of hosts, topics, groups, clients, headers and authenticated users.
         kraftshark: SASL users in the file: "ann", "bob", "cyd", "dan".
     "#]].assert_eq(&stderr);
     assert_eq!(passwords, 0);
 
     let (stderr, passwords) = extract_users("extract-users", &["--keep-names", "--problem", "1"]);
     expect![[r#"
-        kraftshark: Records and credentials are overwritten. The file still has addresses, the names of hosts, topics, groups, clients and users, the servers' error messages, certificates, and lengths.
+        kraftshark: Records and credentials are overwritten. The file still has all addresses, and the names of hosts, topics, groups, clients, headers and authenticated users.
         kraftshark: SASL users in the file: "ann", "bob".
     "#]].assert_eq(&stderr);
     assert_eq!(passwords, 0);
 
     let (stderr, passwords) = extract_users("extract-users", &["--keep-names", "--client", "shop"]);
     expect![[r#"
-        kraftshark: Records and credentials are overwritten. The file still has addresses, the names of hosts, topics, groups, clients and users, the servers' error messages, certificates, and lengths.
+        kraftshark: Records and credentials are overwritten. The file still has all addresses, and the names of hosts, topics, groups, clients, headers and authenticated users.
         kraftshark: SASL users in the file: "cyd", "dan".
     "#]].assert_eq(&stderr);
     assert_eq!(passwords, 0);

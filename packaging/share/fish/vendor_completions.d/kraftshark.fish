@@ -65,7 +65,7 @@ complete -c kraftshark -n "not __fish_seen_subcommand_from report records messag
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "messages" -d 'Print each request and response as a line of JSON'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "baseline" -d 'Print the settings and behavior of clients and brokers, in a stable form for diff'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "extract" -d 'Write a capture in which records and credentials are overwritten'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "extract" -d 'Write a capture without records, credentials, real names and addresses'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "help" -d 'Print this message or the help of the given subcommand(s)'
@@ -132,6 +132,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -s h -l 
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s w -l write -d 'The pcapng file to create. It must not exist' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l problem -d 'Extract problem N, as numbered in the report for the same files and options' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l warning -d 'Extract warning N, as numbered in the report for the same files and options' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l name-map -d 'Create this private file, with the real name or address for each made-up one' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l client -d 'Keep only what concerns this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
@@ -141,6 +142,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l sessio
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keep-payloads -d 'Copy the packets as they are: with everybody\'s records and passwords, and with the TLS secrets'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keep-names -d 'Keep all addresses, and the names of hosts, topics, groups, clients, headers and authenticated users'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l verify -d 'Decompress and check the records of every batch (default)'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -190,7 +192,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fi
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "messages" -d 'Print each request and response as a line of JSON'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "baseline" -d 'Print the settings and behavior of clients and brokers, in a stable form for diff'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "extract" -d 'Write a capture in which records and credentials are overwritten'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "extract" -d 'Write a capture without records, credentials, real names and addresses'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'

@@ -176,7 +176,7 @@ fn one_wrong_byte_does_not_reveal_a_secret() {
         AlterConfigsRequest v0, 38 at offset 63: 1 bytes
         AlterConfigsRequest v0, 39 at offset 63: 1 bytes
         FetchSnapshotResponse v0, 0 at offset 3: 2 bytes
-        of 30608 changes
+        of 31376 changes
     "#]]
     .assert_eq(&leaks);
 }
