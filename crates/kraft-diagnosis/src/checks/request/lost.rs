@@ -41,7 +41,11 @@ pub(in crate::checks) fn at_end(state: &State, out: &mut Finalizer) {
     let limit = out.engine().episode_count() + MAX_ADDED;
     let mut losses = losses(state);
     losses.sort_by_key(|loss| !is_final(loss.error));
-    for loss in losses {
+    for (index, loss) in losses.iter().enumerate() {
+        // An episode that is still open is a problem as it is, and a second one would double its memory.
+        if index >= MAX_ADDED && loss.is_still_open(out) {
+            continue;
+        }
         let causes = loss.take_causes(out);
         if out.engine().episode_count() >= limit {
             continue;
@@ -101,16 +105,30 @@ impl Loss {
         Component::Client(self.client, Some(PRODUCE_REQUEST.key))
     }
 
+    /// The details under which the error has episodes. A denial is about the whole topic.
+    fn details(&self) -> impl Iterator<Item = Detail> {
+        let targets = self.partitions.iter().copied();
+        targets.chain([TopicPartition::topic(self.topic)]).map(Detail::Target)
+    }
+
+    fn is_same_error(&self, failure: &Failure) -> bool {
+        *failure.symptom == REQUESTS_REJECTED
+            && failure.attributes.error == Some(self.error)
+            && failure.persistence() != Persistence::Damage
+    }
+
+    fn is_still_open(&self, out: &Finalizer) -> bool {
+        let mut open = self
+            .details()
+            .flat_map(|detail| out.engine().open_episodes(self.requests(), detail));
+        open.any(|episode| self.is_same_error(&episode.failure))
+    }
+
     /// Removes the episodes of the error, whose place this loss takes, and returns their causes.
     fn take_causes(&self, out: &mut Finalizer) -> Vec<Arc<LoggedFinding>> {
         let mut causes = Vec::new();
-        // A denial is about the whole topic.
-        for target in self.partitions.iter().chain([&TopicPartition::topic(self.topic)]) {
-            let episodes = out.take(self.requests(), Detail::Target(*target), |failure| {
-                *failure.symptom == REQUESTS_REJECTED
-                    && failure.attributes.error == Some(self.error)
-                    && failure.persistence() != Persistence::Damage
-            });
+        for detail in self.details() {
+            let episodes = out.take(self.requests(), detail, |failure| self.is_same_error(failure));
             let ids = episodes.iter().flat_map(|episode| &episode.causes);
             causes.extend(ids.filter_map(|id| out.engine().log.get(*id)).cloned());
         }
