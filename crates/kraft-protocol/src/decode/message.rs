@@ -310,7 +310,8 @@ impl MessageDecoder<'_, '_, '_> {
         }
         let value = FieldValue::raw(prefix, self.may_be_secret(step));
         self.tape.leaf(step.id, at, u32::from(prefix) + len, value);
-        if self.is_consumer == Some(true) && step.has_content && len > 0 {
+        // A coordinator stores these bytes without reading them, so they are only a fault where members exchange them.
+        if self.is_consumer == Some(true) && step.has_content && len > 0 && !self.context.is_record {
             self.add_consumer_protocol_fault(step, content.limited(len));
         }
         Ok(())
