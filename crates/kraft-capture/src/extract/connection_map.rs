@@ -39,7 +39,7 @@ pub(crate) struct ConnectionMap {
     /// These indexes count down from `u32::MAX`.
     lookups: HashMap<(IpAddr, Vec<u8>), u32>,
     /// The names that DNS has resolved to each address.
-    resolved: HashSet<(IpAddr, Vec<u8>)>,
+    resolved: HashMap<IpAddr, HashSet<Vec<u8>>>,
     /// The connections with a PDU.
     dissected: HashSet<u32>,
     /// The index of the newest connection.
@@ -86,9 +86,9 @@ impl ConnectionMap {
         } else {
             receiver
         };
-        let answers = message.addresses.iter();
-        self.resolved
-            .extend(answers.map(|address| (*address, message.name.clone())));
+        for address in message.addresses {
+            self.resolved.entry(address).or_default().insert(message.name.clone());
+        }
         let unused = u32::MAX - self.lookups.len() as u32;
         let stream = *self.lookups.entry((querier, message.name)).or_insert(unused);
         self.set_flow(
@@ -249,11 +249,12 @@ impl ConnectionMap {
         self.ends_of(selected).map(|(host, _)| host).collect()
     }
 
-    /// The lowercase names that DNS has resolved to the servers of some connections.
+    /// The lowercase names that DNS has resolved to the servers of some connections. If an address has several, as that of a
+    /// shared load balancer does, nothing says which one is Kafka's.
     pub(crate) fn names_of_servers(&self, selected: &StreamSet) -> Vec<Vec<u8>> {
         let servers = HashSet::from_iter(self.ends_of(selected).map(|(_, server)| server.ip()));
-        let answers = self.resolved.iter().filter(|(address, _)| servers.contains(address));
-        answers.map(|(_, name)| name.clone()).collect()
+        let names = servers.iter().filter_map(|server| self.resolved.get(server));
+        names.filter(|names| names.len() == 1).flatten().cloned().collect()
     }
 
     /// Selects the connections from some hosts to the servers that are Kafka's, or to which the host has sent a PDU.

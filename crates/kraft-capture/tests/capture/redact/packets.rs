@@ -202,6 +202,10 @@ fn of_udp_only_the_lookups_of_kafkas_servers_stay() {
     extracts.assert_kept(lookup(name, extracts.made_up("front"), extracts.made_up("10.20.0.2")));
     let report = report_from(&extracts.redacted[..]).expect("it is a capture");
     assert_eq!(report.capture.frames, count + 1);
+
+    // Nothing says which name of a shared address is Kafka's.
+    frames.insert(0, (time, response(&[&lookup("store", "other", "10.20.0.2")])));
+    BothExtracts::with_names(&pcap(&frames)).assert_overwritten("store");
 }
 
 #[test]

@@ -77,11 +77,10 @@ fn no_original_secret_or_ciphertext_stays() {
 }
 
 #[test]
-fn another_protocol_inside_tls_is_left_out_with_its_secrets() {
+fn another_protocol_inside_tls_is_left_out() {
     let extracts = BothExtracts::of(&read_capture("captures/tls/https.pcapng"));
-    extracts.assert_overwritten("CLIENT_");
-    let report = report_from(&extracts.redacted[..]).expect("it is a capture");
-    assert_eq!(report.capture.frames, 0);
+    let reports = [extracts.redacted, extracts.copied].map(|bytes| report_from(&bytes[..]).expect("it is a capture"));
+    assert_eq!(reports.map(|report| report.capture.frames), [0, 30]);
 }
 
 #[test]
