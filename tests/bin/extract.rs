@@ -218,7 +218,7 @@ fn the_name_map_is_private_and_explains_the_report_of_the_extract() {
     let words = words.map(|word| names.get(word).map_or(word, String::as_str));
     assert_eq!(
         Vec::from_iter(words).join(" "),
-        "A batch from basket is too large for topic carts"
+        "The broker rejected 32 records from basket for topic carts with MESSAGE_TOO_LARGE (10), and the capture shows no retry"
     );
     #[cfg(unix)]
     {

@@ -57,10 +57,12 @@ fn the_commands_of_the_incident_lead_to_a_pytest_that_fails_if_it_recurs() {
         assert_eq!(outcome.status, 0, "{outcome:?}");
     }
     let extract = "tests/captures/lost-orders.pcapng";
-    assert!(
-        fs::read(folder.join(extract)).unwrap() == fs::read(extract).unwrap(),
-        "extract {extract} again"
-    );
+    // Each run makes up other names.
+    let [new, committed] = [folder.join(extract), extract.into()].map(|path| {
+        let report = kraft::Reader::new().file(&path).mask().report().unwrap();
+        (report.to_string(), fs::metadata(path).unwrap().len())
+    });
+    assert_eq!(new, committed, "extract {extract} again");
 
     let fixed = with_bundled_runs(example(INCIDENT, "python"));
     fs::write(

@@ -106,7 +106,7 @@ fn wireshark_reads_the_same_frames_of_a_redacted_capture_even_with_the_original_
 }
 
 #[test]
-fn a_password_inside_tls_is_overwritten_and_its_user_stays() {
+fn a_password_inside_tls_is_overwritten_and_its_user_is_replaced() {
     let choose = |field: &FieldSpec| (field.name == "AuthBytes").then(|| b"\0alice\0private".to_vec());
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(40_000, 9092);
@@ -120,10 +120,12 @@ fn a_password_inside_tls_is_overwritten_and_its_user_stays() {
     let file = tshark().write("tls-password.pcap", &pcap(&twin.frames));
 
     for (reader, expected) in [
-        (Reader::new(), ".alice.***"),
+        (Reader::new(), ".USER.***"),
         (Reader::new().keep_payloads(), ".alice.private"),
     ] {
-        let (_, bytes, _) = extract_with(reader.keys(&keys), &file, &ExtractTarget::All);
+        let (result, bytes, _) = extract_with(reader.keys(&keys), &file, &ExtractTarget::All);
+        let user = result.name_map.iter().find(|(_, real)| *real == "alice");
+        let expected = &expected.replace("USER", user.map_or("none", |(made_up, _)| made_up));
         let extract = tshark().write("tls-password.pcapng", &bytes);
         let plaintext = tshark().run(&["-q", "-r", &extract, "-z", "follow,tls,ascii,0"]);
         assert!(plaintext.contains(expected), "{plaintext}");

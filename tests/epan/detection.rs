@@ -657,7 +657,14 @@ fn raw_sasl_tokens_are_not_read_as_kafka() {
         dissection.assert_exchange(request, response);
     }
     let with_user = ["kraft.length", "kraft.undecoded", "kraft.sasl.user"];
-    let expected_fields = [&with_user[..], &with_user[..2], &with_user[..], &with_user[..1]];
+    // PLAIN has no challenge.
+    let flagged = [
+        &with_user[..2],
+        &["kraft.expert.sasl_token_not_empty"],
+        &["kraft.remedy"; 2],
+    ]
+    .concat();
+    let expected_fields = [&with_user[..], &flagged, &with_user[..], &with_user[..1]];
     for (frame, fields) in tokens.into_iter().zip(expected_fields) {
         dissection.assert_only(frame, fields);
     }

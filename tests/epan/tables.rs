@@ -106,6 +106,8 @@ fn a_filter_chooses_which_repetitions_are_counted() {
 fn the_brokers_table_agrees_with_the_protocol_tree() {
     let in_table = in_parallel(&all_captures(), |capture| {
         let mut in_tree: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
+        // The incarnation ids of each broker, with `None` for a process that has registered before the capture.
+        let mut processes: BTreeMap<i32, BTreeSet<Option<String>>> = BTreeMap::new();
         for pdus in two_pass_output(capture).pdus.values() {
             for items in pdus {
                 let value = |filter| items.iter().find(|item| item.filter == filter).map(|item| &*item.show);
@@ -113,8 +115,15 @@ fn the_brokers_table_agrees_with_the_protocol_tree() {
                 let is_request = value("kraft.response_to").is_none() && is_diagnosed;
                 let number = |filter| value(filter).and_then(|value| value.parse::<i32>().ok());
                 match (number("kraft.api_key"), number("kraft.broker_id")) {
-                    (Some(62), Some(id)) if is_request => in_tree.entry(id).or_default()[0] += 1,
-                    (Some(63), Some(id)) if is_request => in_tree.entry(id).or_default()[1] += 1,
+                    (Some(62), Some(id)) if is_request => {
+                        in_tree.entry(id).or_default()[0] += 1;
+                        let incarnation = value("kraft.incarnation_id").map(str::to_owned);
+                        processes.entry(id).or_default().insert(incarnation);
+                    }
+                    (Some(63), Some(id)) if is_request => {
+                        in_tree.entry(id).or_default()[1] += 1;
+                        processes.entry(id).or_insert_with(|| BTreeSet::from([None]));
+                    }
                     _ => {}
                 }
             }
@@ -129,6 +138,15 @@ fn the_brokers_table_agrees_with_the_protocol_tree() {
         }
         // Drop the brokers that appear only in the metadata log.
         in_table.retain(|_, counts| *counts != [0, 0]);
+        // The row of a restarted broker only counts its latest process.
+        for (id, _) in processes.iter().filter(|(_, processes)| processes.len() > 1) {
+            let [latest, all] = [&mut in_table, &mut in_tree].map(|counts| counts.remove(id).unwrap_or_default());
+            assert!(
+                latest[0] <= all[0] && latest[1] <= all[1],
+                "{}: broker {id}",
+                name(capture)
+            );
+        }
         assert_eq!(in_table, in_tree, "{}", name(capture));
         in_table.len()
     });
