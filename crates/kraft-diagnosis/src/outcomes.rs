@@ -1,18 +1,18 @@
 //! Counts the failed connections of an episode by how they have ended.
 
 use kraft_state::Occurrences;
-use smallvec::SmallVec;
 
 /// The failed connections of an episode. A host that restarts is first silent and then refuses connections, so one episode
 /// can have several outcomes.
 #[derive(Clone, Debug, Default)]
-pub struct OutcomeCounts(SmallVec<[(&'static str, Occurrences); 1]>);
+pub struct OutcomeCounts(Vec<(&'static str, Occurrences)>);
 
 impl OutcomeCounts {
     /// Adds `attempts` with an outcome such as `refused`. Does nothing if they have none.
     pub(crate) fn add(&mut self, outcome: Option<&'static str>, attempts: Occurrences) {
         let Some(outcome) = outcome else { return };
         let Some((_, known)) = self.0.iter_mut().find(|(known, _)| *known == outcome) else {
+            self.0.reserve_exact(1);
             return self.0.push((outcome, attempts));
         };
         *known = Occurrences::new(

@@ -285,7 +285,7 @@ pub struct Template {
 }
 
 /// A cause, a remedy or an event. Two that have the same hash say the same, whichever client they are about.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Sentence {
     template: &'static Template,
     values: SmallVec<[Argument; 3]>,
@@ -294,6 +294,15 @@ pub struct Sentence {
     audience: Audience,
     /// Whether it is left out of the hash of the sentence that it is a part of.
     is_example: bool,
+}
+
+/// The `clone` of `SmallVec` rounds its capacity up, which adds megabytes to a report of thousands of problems.
+impl Clone for Sentence {
+    fn clone(&self) -> Sentence {
+        let mut values = SmallVec::with_capacity(self.values.len());
+        values.extend(self.values.iter().cloned());
+        Sentence { values, ..*self }
+    }
 }
 
 impl Sentence {
