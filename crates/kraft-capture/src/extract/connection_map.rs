@@ -40,6 +40,10 @@ pub(crate) struct ConnectionMap {
     lookups: HashMap<(IpAddr, Vec<u8>), u32>,
     /// The names that DNS has resolved to each address.
     resolved: HashMap<IpAddr, HashSet<Vec<u8>>>,
+    /// The name that was resolved to each address last, until a connection to that address begins.
+    unused_answers: HashMap<IpAddr, Vec<u8>>,
+    /// The name that was resolved just before each connection, if there is one.
+    looked_up: HashMap<u32, Vec<u8>>,
     /// The connections with a PDU.
     dissected: HashSet<u32>,
     /// The index of the newest connection.
@@ -68,6 +72,8 @@ impl ConnectionMap {
                 let stream = flow.stream;
                 if self.newest < Some(stream) {
                     self.newest = Some(stream);
+                    let name = self.unused_answers.remove(&server.ip());
+                    self.looked_up.extend(name.map(|name| (stream, name)));
                     self.paths.entry((client, server)).or_default().push(stream);
                 }
                 self.set_flow(frame, flow);
@@ -88,6 +94,7 @@ impl ConnectionMap {
         };
         for address in message.addresses {
             self.resolved.entry(address).or_default().insert(message.name.clone());
+            self.unused_answers.insert(address, message.name.clone());
         }
         let unused = u32::MAX - self.lookups.len() as u32;
         let stream = *self.lookups.entry((querier, message.name)).or_insert(unused);
@@ -250,11 +257,13 @@ impl ConnectionMap {
     }
 
     /// The lowercase names that DNS has resolved to the servers of some connections. If an address has several, as that of a
-    /// shared load balancer does, nothing says which one is Kafka's.
+    /// shared load balancer does, only those count that were looked up just before one of the connections.
     pub(crate) fn names_of_servers(&self, selected: &StreamSet) -> Vec<Vec<u8>> {
         let servers = HashSet::from_iter(self.ends_of(selected).map(|(_, server)| server.ip()));
         let names = servers.iter().filter_map(|server| self.resolved.get(server));
-        names.filter(|names| names.len() == 1).flatten().cloned().collect()
+        let only_names = names.filter(|names| names.len() == 1).flatten();
+        let used_names = selected.iter().filter_map(|stream| self.looked_up.get(stream));
+        only_names.chain(used_names).cloned().collect()
     }
 
     /// Selects the connections from some hosts to the servers that are Kafka's, or to which the host has sent a PDU.

@@ -203,9 +203,11 @@ fn of_udp_only_the_lookups_of_kafkas_servers_stay() {
     let report = report_from(&extracts.redacted[..]).expect("it is a capture");
     assert_eq!(report.capture.frames, count + 1);
 
-    // Nothing says which name of a shared address is Kafka's.
+    // Of the names of a shared address, only the one that has led to a connection is Kafka's.
     frames.insert(0, (time, response(&[&lookup("store", "other", "10.20.0.2")])));
-    BothExtracts::with_names(&pcap(&frames)).assert_overwritten("store");
+    let extracts = BothExtracts::with_names(&pcap(&frames));
+    extracts.assert_overwritten("store");
+    extracts.assert_kept("acmes");
 }
 
 #[test]
