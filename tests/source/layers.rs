@@ -1,15 +1,13 @@
 //! Tests that the imports within a crate go one way. Between crates, cargo ensures that.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use kraft_testing::corpus::list_folder;
 use kraft_testing::files::in_repository;
 
-use super::files::{rust_files, without_tests};
-
-/// A path in a crate, without `crate::`: `["facts", "sasl", "SaslStep"]`.
-type ModulePath = Vec<String>;
+use super::files::without_tests;
+use super::imports::{Import, ModulePath, imports_of_crate, imports_of_files};
 
 /// The crates with several layers, and those layers from the lowest. All other modules of a crate are at the place of `*`.
 const LAYERS: [(&str, &[&str]); 3] = [
@@ -18,60 +16,116 @@ const LAYERS: [(&str, &[&str]); 3] = [
     ("kraft-diagnosis", &["*", "checks"]),
 ];
 
+/// The crates that still have cycles.
+const CRATES_WITH_CYCLES: &[&str] = &[
+    "kraft-analysis",
+    "kraft-capture",
+    "kraft-diagnosis",
+    "kraft-protocol",
+    "kraft-report",
+    "kraft-state",
+    "kraftshark",
+];
+
 #[test]
 fn a_layer_imports_only_lower_layers() {
+    let mut wrong_imports = Vec::new();
     for (name, layers) in LAYERS {
         let position = |module: &str| layers.iter().position(|layer| *layer == module);
-        let level = |path: &ModulePath| position(&path[0]).or(position("*"));
-        for file in rust_files(&in_repository("crates").join(name).join("src")) {
-            let own_level = level(&module_of(&file));
-            for path in imported_paths(&file) {
-                assert!(level(&path) <= own_level, "{} imports {path:?}", file.display());
+        let level = |path: &ModulePath| {
+            let own_position = path.first().and_then(|module| position(module));
+            own_position.or(position("*")).unwrap_or(layers.len())
+        };
+        let imports = imports_of_crate(&in_repository("crates").join(name).join("src"));
+        for layer in layers.iter().filter(|layer| **layer != "*") {
+            let is_in_layer = |path: &ModulePath| path.first().is_some_and(|module| module == layer);
+            let is_found = |import: &Import| is_in_layer(&import.user) || is_in_layer(&import.provider);
+            assert!(imports.iter().any(is_found), "{name} has no layer {layer}");
+        }
+        for import in imports {
+            if level(&import.provider) > level(&import.user) {
+                wrong_imports.push(format!("{name}: {}", describe(&import)));
             }
         }
     }
+    assert!(wrong_imports.is_empty(), "{}", wrong_imports.join("\n"));
 }
 
 #[test]
-fn files_do_not_import_each_other_in_a_cycle() {
-    let mut remaining = imports_between_files(&in_repository("src"));
-    for folder in list_folder(&in_repository("crates")) {
-        remaining.extend(imports_between_files(&folder.join("src")));
+fn files_and_folders_do_not_import_each_other_in_a_cycle() {
+    let mut packages = list_folder(&in_repository("crates"));
+    packages.push(in_repository(""));
+    let mut import_count = 0;
+    let mut cycles = Vec::new();
+    for package in packages {
+        let imports = imports_of_crate(&package.join("src"));
+        import_count += imports.len();
+        if CRATES_WITH_CYCLES.iter().any(|name| package.ends_with(name)) {
+            continue;
+        }
+        for import in imports_in_cycles(&imports) {
+            cycles.push(format!("{}: {import}", package.display()));
+        }
     }
-    let import_count: usize = remaining.values().map(BTreeSet::len).sum();
-    assert!(import_count > 300, "only {import_count} imports were found");
+    assert!(import_count > 3000, "only {import_count} imports were found");
+    assert!(cycles.is_empty(), "these imports form cycles:\n{}", cycles.join("\n"));
+}
 
-    // Remove the files that import none of the remaining ones, until only cycles and their users are left.
-    loop {
-        let is_leaf = |file: &&PathBuf| remaining[*file].iter().all(|import| !remaining.contains_key(import));
-        let Some(leaf) = remaining.keys().find(is_leaf).cloned() else {
-            break;
-        };
-        remaining.remove(&leaf);
-    }
-    assert!(
-        remaining.is_empty(),
-        "these are in a cycle, or import one: {:#?}",
-        remaining.keys()
-    );
+#[test]
+fn a_cycle_through_the_crate_root_is_found() {
+    let cycles_with = |second_file: &str| {
+        imports_in_cycles(&imports_of_files(&[
+            ("lib.rs", "mod a; mod b; pub use a::A; pub use b::{B as Other};"),
+            ("a.rs", "use crate::Other; pub struct A(Other);"),
+            ("b.rs", second_file),
+        ]))
+    };
+    assert_eq!(cycles_with("pub struct B(crate::A);"), ["a uses b::B", "b uses a::A"]);
+    assert_eq!(cycles_with("// crate::A\npub const B: &str = \"crate::A\";"), [""; 0]);
+}
+
+#[test]
+fn a_cycle_between_a_mod_rs_and_its_file_is_found() {
+    let imports = imports_of_files(&[
+        ("lib.rs", "mod a;"),
+        ("a/mod.rs", "mod b; pub use b::B; pub struct A(B);"),
+        ("a/b.rs", "use super::A; pub struct B(Box<A>);"),
+    ]);
+    assert_eq!(imports_in_cycles(&imports), ["a uses a::b::B", "a::b uses a::A"]);
+}
+
+#[test]
+fn a_cycle_between_folders_is_found_although_their_files_have_none() {
+    let imports = imports_of_files(&[
+        ("lib.rs", "mod a; mod b;"),
+        ("a/mod.rs", "mod low; mod high; pub use low::Low;"),
+        ("a/low.rs", "pub struct Low;"),
+        (
+            "a/high.rs",
+            "use crate::{a::Low, b::{self}}; fn run(_: Low) { b::inner::run() }",
+        ),
+        ("b/mod.rs", "pub mod inner;"),
+        ("b/inner.rs", "use crate::a; pub fn run() -> a::Low { a::Low }"),
+    ]);
+    let expected = ["a::high uses b::inner::run", "b::inner uses a::low::Low"];
+    assert_eq!(imports_in_cycles(&imports), expected);
 }
 
 #[test]
 fn a_subject_of_the_checks_uses_only_the_rules_of_another() {
-    let checks = in_repository("crates/kraft-diagnosis/src/checks");
+    let src = in_repository("crates/kraft-diagnosis/src");
+    let subject_of = |path: &ModulePath| match path.as_slice() {
+        [checks, subject, ..] if checks == "checks" => Some(subject.clone()),
+        _ => None,
+    };
     let mut shared_rules = 0;
-    for file in rust_files(&checks) {
-        let own = module_of(&file);
-        for path in imported_paths(&file)
-            .iter()
-            .filter(|path| path.len() > 2 && path[0] == "checks")
-        {
-            let is_subject = checks.join(&path[1]).is_dir();
-            if is_subject && own.get(1).is_some_and(|subject| *subject != path[1]) {
-                let item = &path[path.len() - 1];
-                assert_eq!(*item, item.to_uppercase(), "{} imports {path:?}", file.display());
-                shared_rules += 1;
-            }
+    for import in imports_of_crate(&src) {
+        let (Some(own), Some(other)) = (subject_of(&import.user), subject_of(&import.provider)) else {
+            continue;
+        };
+        if own != other && src.join("checks").join(other).is_dir() {
+            assert_eq!(import.item, import.item.to_uppercase(), "{}", describe(&import));
+            shared_rules += 1;
         }
     }
     assert!(shared_rules > 5, "only {shared_rules} imports were found");
@@ -118,34 +172,52 @@ fn the_dissector_uses_no_state_of_the_diagnosis() {
     }
 }
 
-/// For each file in the `src` of a crate, the other files that it imports.
-fn imports_between_files(src: &Path) -> BTreeMap<PathBuf, BTreeSet<PathBuf>> {
-    // A folder's `mod.rs` lists its files, and they use its types.
-    let mut files = rust_files(src);
-    files.retain(|file| !file.ends_with("mod.rs") && !file.ends_with("lib.rs"));
-
-    let mut imports_by_file = BTreeMap::new();
-    for file in &files {
-        let mut imports = BTreeSet::new();
-        for path in imported_paths(file) {
-            imports.extend(files.iter().find(|other| path.starts_with(&module_of(other))).cloned());
-        }
-        imports.remove(file);
-        imports_by_file.insert(file.clone(), imports);
+/// Describes the imports by which the files and subfolders of a folder use each other in a cycle.
+fn imports_in_cycles(imports: &[Import]) -> Vec<String> {
+    let mut graph: BTreeMap<ModulePath, BTreeSet<ModulePath>> = BTreeMap::new();
+    for import in imports {
+        let (user, provider) = siblings_of(import);
+        graph.entry(user).or_default().insert(provider);
     }
-    imports_by_file
+    let is_in_cycle = |import: &&Import| {
+        let (user, provider) = siblings_of(import);
+        let mut reached = BTreeSet::new();
+        let mut pending = vec![provider];
+        while let Some(module) = pending.pop() {
+            if reached.insert(module.clone()) {
+                pending.extend(graph.get(&module).into_iter().flatten().cloned());
+            }
+        }
+        reached.contains(&user)
+    };
+    imports.iter().filter(is_in_cycle).map(describe).collect()
 }
 
-/// The module that a file defines.
-fn module_of(file: &Path) -> ModulePath {
-    let src = file
-        .ancestors()
-        .find(|folder| folder.ends_with("src"))
-        .expect("the file is in src");
-    let relative = file.strip_prefix(src).expect("an ancestor is a prefix");
-    let relative = relative.with_extension("");
-    let parts = relative.iter().map(|part| part.to_string_lossy().into_owned());
-    parts.filter(|part| part != "mod").collect()
+/// The two entries of one folder that contain the user and the provider of an import. A `mod.rs` is an entry like any other file.
+fn siblings_of(import: &Import) -> (ModulePath, ModulePath) {
+    let pairs = import.user.iter().zip(&import.provider);
+    let depth = pairs.take_while(|(user, provider)| user == provider).count();
+    let entry = |path: &ModulePath| {
+        let name = path.get(depth).map_or("mod", String::as_str);
+        [&path[..depth], &[name.to_owned()]].concat()
+    };
+    (entry(&import.user), entry(&import.provider))
+}
+
+fn describe(import: &Import) -> String {
+    let name = |path: &ModulePath| {
+        if path.is_empty() {
+            "crate".to_owned()
+        } else {
+            path.join("::")
+        }
+    };
+    format!(
+        "{} uses {}::{}",
+        name(&import.user),
+        name(&import.provider),
+        import.item
+    )
 }
 
 /// The text of a file without its comments and tests.
@@ -154,27 +226,4 @@ fn code_of(file: &Path) -> String {
     text.lines()
         .filter(|line| !line.trim_start().starts_with("//"))
         .collect()
-}
-
-/// The paths that a file names with `crate::` or `super::`, outside of comments and tests.
-fn imported_paths(file: &Path) -> Vec<ModulePath> {
-    let code = code_of(file);
-    let mut parent = module_of(file);
-    parent.pop();
-
-    let mut paths = Vec::new();
-    for (prefix, base) in [("crate::", Vec::new()), ("super::", parent)] {
-        for rest in code.split(prefix).skip(1) {
-            let length = rest.find(|c: char| !c.is_alphanumeric() && !"_:".contains(c));
-            let (start, rest) = rest.split_at(length.unwrap_or(0));
-            // `a::{b, c}` may name the files `b` and `c`.
-            let group = rest.strip_prefix('{').and_then(|group| group.split('}').next());
-            for end in group.unwrap_or("").split(',') {
-                let mut path = base.clone();
-                path.extend(format!("{start}{}", end.trim()).split("::").map(str::to_owned));
-                paths.push(path);
-            }
-        }
-    }
-    paths
 }

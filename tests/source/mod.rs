@@ -2,4 +2,5 @@
 
 mod boundary;
 mod files;
+mod imports;
 mod layers;
