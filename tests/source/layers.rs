@@ -13,7 +13,7 @@ use super::imports::{Import, ModulePath, imports_of_crate, imports_of_files};
 const LAYERS: [(&str, &[&str]); 3] = [
     ("kraft-protocol", &["util", "bytes", "views", "schema", "decode", "*"]),
     ("kraft-state", &["thresholds", "facts", "*"]),
-    ("kraft-diagnosis", &["*", "checks"]),
+    ("kraft-diagnosis", &["*", "vocabulary", "engine", "judge", "checks"]),
 ];
 
 /// The crates that still have cycles.

@@ -1,5 +1,9 @@
-//! Finds the faults in Kafka traffic, and judges how serious they are. The [`checks`] have each rule with its words. All
-//! other modules are the [`Engine`], which turns what the checks record into the entries of a report, and names no rule.
+//! Finds the faults in Kafka traffic, and judges how serious they are. Each folder only uses those before it:
+//!
+//! - `vocabulary` has the values in which a check says what it has found.
+//! - `engine` records them in the [`Engine`], as episodes and expert items.
+//! - `judge` turns the episodes into the entries of a report.
+//! - [`checks`] has each rule with its words. No other folder names a rule.
 //!
 //! ```text
 //! checks of a message or event ─► Recorder ─► log ─► expert items, events
@@ -23,58 +27,36 @@
 #![forbid(unsafe_code)]
 
 pub mod checks;
-mod circumstance;
-mod component;
-mod depth;
 mod engine;
-mod episode;
-mod eviction;
-mod finalizer;
-mod finding;
-mod fold;
-mod frames;
-mod group;
-mod incident;
-mod joining;
-mod links;
-mod log;
-mod open_episode;
-mod outages;
-mod outcomes;
-mod period;
-mod problems;
-mod recorder;
-mod repeat;
-mod rule;
-mod sentence;
-mod settings;
-mod status;
-mod store;
+mod judge;
+mod vocabulary;
 
-pub use circumstance::Circumstance;
-pub use component::{Component, ComponentKind, Status};
-pub use depth::AnalysisDepth;
 pub use engine::Engine;
-pub use episode::Episode;
-pub use eviction::EvictionCost;
-pub use finding::{Citation, Finding, FindingOrigin, Location, LoggedFinding, hash_of};
-pub use fold::Diagnosis;
-pub use frames::FrameSet;
-pub use group::EntryGroup;
-pub use incident::{Incident, incidents};
-pub use joining::{JoinStep, StuckNodes};
-pub use log::{ExpertItem, ExpertLog, PduOrFrame};
-pub use period::{EntryState, Period};
-pub use problems::{ComponentCounts, FailedConnections, JudgedCapture, JudgedEpisode};
-pub use recorder::Recorder;
-pub use rule::{Claim, Evidence, ExpertTarget, PeerReaction, Rule, RuleRole};
-pub use sentence::{Argument, Certainty, Sentence, Template, error_name, seconds};
+pub use engine::depth::AnalysisDepth;
+pub use engine::episode::Episode;
+pub use engine::eviction::EvictionCost;
+pub use engine::log::{ExpertItem, ExpertLog, PduOrFrame};
+pub use engine::recorder::Recorder;
+pub use judge::entry_group::EntryGroup;
+pub use judge::fold::Diagnosis;
+pub use judge::incident::{Incident, incidents};
+pub use judge::joining::StuckNodes;
+pub use judge::problems::{ComponentCounts, FailedConnections, JudgedCapture, JudgedEpisode};
+pub use vocabulary::circumstance::Circumstance;
+pub use vocabulary::component::{Component, ComponentKind, Status};
+pub use vocabulary::finding::{Citation, Finding, FindingOrigin, Location, LoggedFinding};
+pub use vocabulary::frames::FrameSet;
+pub use vocabulary::hash::hash_of;
+pub use vocabulary::join_step::JoinStep;
+pub use vocabulary::period::{EntryState, Period};
+pub use vocabulary::rule::{Claim, Evidence, ExpertTarget, PeerReaction, Rule, RuleRole};
+pub use vocabulary::sentence::{Argument, Certainty, Sentence, Template, error_name, seconds};
 
-pub(crate) use component::Attributes;
-pub(crate) use episode::{Detail, Failure, Persistence};
-pub(crate) use finalizer::Finalizer;
-pub(crate) use finding::EventLabel;
-pub(crate) use open_episode::{FailureSink, OpenEpisode, any_of};
-pub(crate) use repeat::Repeat;
-pub(crate) use rule::rules;
-pub(crate) use sentence::{Extent, LIKELY, api_name, measured};
+pub(crate) use engine::episode::{Detail, Failure, Persistence};
+pub(crate) use engine::finalizer::Finalizer;
+pub(crate) use engine::open_episode::{FailureSink, OpenEpisode, any_of};
+pub(crate) use vocabulary::component::Attributes;
+pub(crate) use vocabulary::finding::EventLabel;
+pub(crate) use vocabulary::repeat::Repeat;
+pub(crate) use vocabulary::rule::rules;
+pub(crate) use vocabulary::sentence::{Extent, LIKELY, api_name, measured};

@@ -20,10 +20,9 @@ use super::context::Context;
 use super::request::access::ACCESS_DENIED;
 use super::storage;
 use super::words::{super_user, the_client};
-use crate::rule::Rule;
 use crate::{
     Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finding, FindingOrigin, JoinStep, LIKELY,
-    Persistence, Recorder, api_name, rules, say,
+    Persistence, Recorder, Rule, api_name, rules, say,
 };
 
 rules! {

@@ -3,7 +3,6 @@
 //!
 //! A check reads the message and the state before it, and stores nothing. Of another subject, it only uses the rules.
 
-mod afterwards;
 mod broker;
 mod context;
 mod controller;
@@ -12,14 +11,12 @@ pub mod endpoint;
 mod giving_up;
 mod group;
 mod latency;
-mod planned;
 pub mod protocol;
 mod quorum;
 mod request;
+mod revise;
 mod storage;
 mod twins;
-mod unknown_versions;
-mod victims;
 mod wait;
 mod words;
 
@@ -181,10 +178,10 @@ fn check_end(state: &State, out: &mut Finalizer) {
     latency::at_end(state, out);
     request::errors::drop_resolved_damage(out);
     out.retract_mixed();
-    unknown_versions::at_end(state, out);
+    revise::unknown_versions::at_end(state, out);
     protocol::at_end(&successes, out);
-    victims::at_end(state, out);
-    planned::at_end(state, out);
-    afterwards::at_end(state, out);
+    revise::victims::at_end(state, out);
+    revise::planned::at_end(state, out);
+    revise::afterwards::at_end(state, out);
     request::lost::at_end(state, out);
 }

@@ -2,8 +2,7 @@
 
 use kraft_state::{ClusterKey, State};
 
-use crate::say;
-use crate::sentence::{Sentence, measured};
+use crate::{Sentence, measured, say};
 
 /// The remedy if the controllers lack metadata records that other nodes have.
 pub(super) const RESTORE_CONTROLLERS: &str = "Check whether the controllers run with their original volumes. If not, \

@@ -17,7 +17,7 @@ use super::waiting::{is_closed_after_records, request_of_client};
 use crate::checks::context::EventContext;
 use crate::checks::request::sasl::SASL_FAILED;
 use crate::checks::words::the_client;
-use crate::episode::REJECTED_OUTCOME;
+use crate::engine::episode::REJECTED_OUTCOME;
 use crate::{
     Argument, Circumstance, Component, Detail, Engine, Episode, Extent, Failure, FailureSink, Finalizer, Finding,
     JoinStep, LIKELY, Persistence, Recorder, api_name, rules, say,

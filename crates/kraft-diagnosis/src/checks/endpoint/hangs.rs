@@ -9,8 +9,7 @@ use kraft_state::thresholds::MAX_NORMAL_WAIT;
 use kraft_state::{NodeId, State};
 
 use super::unanswered::{BROKER_HANGS, CONTROLLER_UNRESPONSIVE, NO_RESPONSE};
-use crate::period::Period;
-use crate::{Argument, Engine, Extent, FailureSink, Finalizer, Sentence, api_name, measured, say};
+use crate::{Argument, Engine, Extent, FailureSink, Finalizer, Period, Sentence, api_name, measured, say};
 
 const SEE_LOG: &str = "See its log. A thread dump shows where the requests hang";
 

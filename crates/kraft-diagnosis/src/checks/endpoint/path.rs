@@ -8,7 +8,7 @@ use kraft_state::{Connection, PendingRequest, State};
 use super::encrypted;
 use super::waiting::{given_up, request_of_client};
 use crate::checks::context::EventContext;
-use crate::episode::NO_RESPONSE_OUTCOME;
+use crate::engine::episode::NO_RESPONSE_OUTCOME;
 use crate::{
     Attributes, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, LIKELY, Persistence,
     Recorder, any_of, rules, say,

@@ -17,7 +17,7 @@ use super::unanswered::{BROKER_HANGS, ENCRYPTED_UNANSWERED};
 use super::unidentified::is_assumed;
 use crate::checks::context::is_like_node;
 use crate::checks::giving_up::ClientSuccesses;
-use crate::episode::NO_RESPONSE_OUTCOME;
+use crate::engine::episode::NO_RESPONSE_OUTCOME;
 use crate::{Circumstance, Component, Episode, Failure, FailureSink, Finalizer, Persistence, Rule};
 
 /// The symptoms that are recorded for any server that may be Kafka's.

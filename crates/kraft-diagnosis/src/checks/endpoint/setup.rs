@@ -13,7 +13,7 @@ use super::step::{
 };
 use super::{addresses, closed, connect, encrypted, foreign, step, tls, unanswered};
 use crate::checks::context::{EventContext, NetworkEvent};
-use crate::episode::REJECTED_OUTCOME;
+use crate::engine::episode::REJECTED_OUTCOME;
 use crate::{
     Component, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, any_of,
 };

@@ -4,7 +4,7 @@ use kraft_net::{DnsKind, IcmpError};
 use kraft_protocol::util::{Endpoint, FrameRef, Name, NameTable};
 use kraft_state::{LookupSeries, Occurrences};
 
-use crate::episode::{NO_RESPONSE_OUTCOME, REJECTED_OUTCOME};
+use crate::engine::episode::{NO_RESPONSE_OUTCOME, REJECTED_OUTCOME};
 use crate::{Argument, Component, Extent, Failure, Finalizer, JoinStep, Rule, Sentence, api_name, rules, say};
 
 rules! {

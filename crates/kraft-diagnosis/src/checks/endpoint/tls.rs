@@ -9,10 +9,7 @@ use kraft_state::thresholds::HANG;
 use super::encrypted;
 use super::step::{Ending, FailedStep, Step};
 use crate::checks::context::{EventContext, NetworkEvent};
-use crate::episode::Detail;
-use crate::open_episode::{FailureSink, any_of};
-use crate::sentence::Extent;
-use crate::{Argument, Component, Finding, Recorder, Sentence, rules, say};
+use crate::{Argument, Component, Detail, Extent, FailureSink, Finding, Recorder, Sentence, any_of, rules, say};
 
 rules! {
     /// Fires when either side aborts a TLS handshake with an alert or by closing the connection. A client that just

@@ -16,7 +16,7 @@ use super::waiting::{awaits_ack_since, given_up, is_response_under_way, request_
 use crate::checks::context::{Context, EventContext};
 use crate::checks::wait::{Wait, is_timed};
 use crate::checks::words::{SEE_BREAKDOWN, sender, the_client};
-use crate::episode::NO_RESPONSE_OUTCOME;
+use crate::engine::episode::NO_RESPONSE_OUTCOME;
 use crate::{
     Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder,
     Rule, any_of, api_name, rules, say, seconds,

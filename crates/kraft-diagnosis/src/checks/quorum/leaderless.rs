@@ -16,7 +16,7 @@ use crate::checks::endpoint::step::CANNOT_CONNECT;
 use crate::checks::endpoint::unidentified::NAME_UNRESOLVED;
 use crate::checks::storage::restore_or_format;
 use crate::checks::words::listed;
-use crate::episode::NO_RESPONSE_OUTCOME;
+use crate::engine::episode::NO_RESPONSE_OUTCOME;
 use crate::{
     Argument, Certainty, Component, Engine, Episode, Extent, Failure, FailureSink, Finalizer, Finding, JoinStep,
     LIKELY, Persistence, Recorder, Rule, Sentence, rules, say,

@@ -8,8 +8,7 @@ use kraft_state::facts::{ResponseError, TopicPartition};
 
 use crate::checks::context::Context;
 use crate::checks::words::{sender_with_user, topic};
-use crate::sentence::api_name;
-use crate::{Finding, Sentence, rules, say};
+use crate::{Finding, Sentence, api_name, rules, say};
 
 rules! {
     /// Fires when a response to a client, broker or controller has TOPIC_AUTHORIZATION_FAILED,

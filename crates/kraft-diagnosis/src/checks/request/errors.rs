@@ -18,7 +18,7 @@ use super::unexplained::{self, error_failure};
 use super::{access, coordinator, irreversible, misdirected, records, sasl, topics, versions};
 use crate::checks::context::{Context, is_node};
 use crate::checks::giving_up::ClientSuccesses;
-use crate::episode::REJECTED_OUTCOME;
+use crate::engine::episode::REJECTED_OUTCOME;
 use crate::{
     Circumstance, Component, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding, Location, OpenEpisode,
     PeerReaction, Persistence, Recorder, any_of, hash_of, rules,

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use kraft_protocol::util::FindingId;
 
-use super::component::Component;
-use super::engine::Engine;
+use super::Engine;
 use super::episode::{Detail, Episode, Failure};
-use super::finding::{Finding, FindingKey, FindingOrigin, LoggedFinding};
-use super::rule::{Rule, RuleRole};
+use crate::vocabulary::component::Component;
+use crate::vocabulary::finding::{Finding, FindingKey, FindingOrigin, LoggedFinding};
+use crate::vocabulary::rule::{Rule, RuleRole};
 
 /// What a check can record both for a message or event, with a `Recorder`, and at the end of the capture, with a `Finalizer`.
 pub(crate) trait FailureSink {

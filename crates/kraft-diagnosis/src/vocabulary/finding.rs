@@ -1,8 +1,7 @@
 //! A finding: what a rule says about one place in the capture.
 
-use std::hash::{BuildHasher, Hash};
+use std::hash::Hash;
 
-use foldhash::quality::FixedState;
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::error_codes::ErrorCode;
 use kraft_protocol::util::{ConnectionId, FindingId, FrameRef, NameTable, PduId, PduRef, TextSink};
@@ -12,6 +11,7 @@ use smallvec::{SmallVec, smallvec};
 
 use super::component::{Attributes, Component};
 use super::frames::FrameSet;
+use super::hash::hash_of;
 use super::period::Period;
 use super::rule::{Claim, Rule};
 use super::sentence::{Certainty, Sentence};
@@ -196,11 +196,6 @@ impl Finding {
         self.text.write(names, out);
         self.remedy.write_next(names, out);
     }
-}
-
-/// A hash that is the same in each run, so that the order of a report is, too.
-pub fn hash_of(key: impl Hash) -> u64 {
-    FixedState::default().hash_one(key)
 }
 
 /// Tells a finding or an episode from similar ones.

@@ -7,14 +7,14 @@ use kraft_protocol::util::{TimeDelta, Timestamp};
 use kraft_state::State;
 use kraft_state::thresholds::{LATE_RESPONSE, LONG_AGO, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, REPEATED};
 
-use super::circumstance::Effect;
-use super::component::Status;
 use super::episode::{Episode, Failure, PastEpisodes, Persistence};
-use super::period::{EntryState, Period};
-use super::repeat::Repeat;
-use super::rule::{Blame, RuleRole};
-use super::sentence::{Argument, Extent, measured, seconds};
 use crate::say;
+use crate::vocabulary::circumstance::Effect;
+use crate::vocabulary::component::Status;
+use crate::vocabulary::period::{EntryState, Period};
+use crate::vocabulary::repeat::Repeat;
+use crate::vocabulary::rule::{Blame, RuleRole};
+use crate::vocabulary::sentence::{Argument, Extent, measured, seconds};
 
 /// The status of a component with regard to one symptom, and the numbers behind it.
 #[derive(Clone, Debug)]
@@ -246,14 +246,14 @@ mod tests {
     use kraft_protocol::util::{FrameRef, Name};
 
     use super::*;
-    use crate::circumstance::Circumstance;
-    use crate::component::Component;
     use crate::engine::Engine;
-    use crate::episode::Detail;
-    use crate::finding::{FindingOrigin, Location};
-    use crate::open_episode::{FailureSink, any_of};
-    use crate::recorder::Recorder;
-    use crate::rule::Rule;
+    use crate::engine::episode::Detail;
+    use crate::engine::open_episode::{FailureSink, any_of};
+    use crate::engine::recorder::Recorder;
+    use crate::vocabulary::circumstance::Circumstance;
+    use crate::vocabulary::component::Component;
+    use crate::vocabulary::finding::{FindingOrigin, Location};
+    use crate::vocabulary::rule::Rule;
 
     static SYMPTOM: Rule = Rule::new("symptom", "", "").problem();
     const GROUP: Component = Component::Group(Name::MIN);

@@ -7,12 +7,12 @@ use kraft_protocol::bytes::ExpertGroup;
 use kraft_protocol::util::{OrderBy, TimeDelta};
 use kraft_state::thresholds::QUIET;
 
-use super::component::{ComponentKind, Status};
-use super::finding::LoggedFinding;
-use super::period::{EntryState, Period};
 use super::problems::JudgedEpisode;
-use super::rule::Blame;
-use super::sentence::Certainty;
+use crate::vocabulary::component::{ComponentKind, Status};
+use crate::vocabulary::finding::LoggedFinding;
+use crate::vocabulary::period::{EntryState, Period};
+use crate::vocabulary::rule::Blame;
+use crate::vocabulary::sentence::Certainty;
 
 /// The problems that make one entry of the report.
 #[derive(Clone, Debug)]

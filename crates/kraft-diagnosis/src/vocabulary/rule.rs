@@ -5,7 +5,7 @@
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, Severity};
 
 use super::component::Status;
-use super::joining::JoinStep;
+use super::join_step::JoinStep;
 
 /// Declares the rules of a file as statics, and lists them in `RULES`:
 ///
@@ -24,12 +24,12 @@ macro_rules! rules {
         $(
             #[doc = concat!($summary, "." $(, $condition)*)]
             #[allow(unreachable_pub, reason = "the crate exports only a few of its rules")]
-            pub static $rule: $crate::rule::Rule = $crate::rule::Rule::new($name, $summary, concat!($($condition),*))
+            pub static $rule: $crate::Rule = $crate::Rule::new($name, $summary, concat!($($condition),*))
                 $(.expert_item(kraft_protocol::bytes::Severity::$severity, kraft_protocol::bytes::ExpertGroup::$group))?
                 .$role()
                 $(.$option($($($argument),*)?))*;
         )*
-        pub(super) static RULES: &[&$crate::rule::Rule] = &[$(&$rule),*];
+        pub(super) static RULES: &[&$crate::Rule] = &[$(&$rule),*];
     };
 }
 pub(crate) use rules;
@@ -60,13 +60,13 @@ pub struct Rule {
     /// Whether the proof needs several exchanges in a row, because no single message shows the symptom.
     pub is_pattern: bool,
     /// Whether the symptom is a state that lasts, and not a series of failed attempts.
-    pub(super) is_state: bool,
+    pub(crate) is_state: bool,
     /// Whether a recovery ends the episode of a finding.
-    pub(super) can_end: bool,
+    pub(crate) can_end: bool,
     /// The relation to other faults at the same time.
-    pub(super) blame: Blame,
+    pub(crate) blame: Blame,
     /// The step of joining its cluster that an affected node does not get past.
-    pub(super) step: Option<JoinStep>,
+    pub(crate) step: Option<JoinStep>,
 }
 
 /// The role of a rule in the report.

@@ -4,21 +4,21 @@
 //! machines that matter; then comes what to do. Findings are deduplicated by the hash of their text, which leaves out
 //! values that vary between occurrences of the same cause, such as measurements.
 
-use crate::hash_of;
 use std::fmt::Write;
 use std::hash::{Hash, Hasher};
 use std::mem::discriminant;
 use std::sync::Arc;
 
 use kraft_protocol::bytes::Fault;
+use kraft_protocol::schema;
 use kraft_protocol::schema::values::{self, ValueNames};
-use kraft_protocol::schema::{self};
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable, TextSink, TimeDelta, Timestamp};
 use kraft_state::State;
 use kraft_state::facts::{ClientKey, TopicPartition};
 use smallvec::SmallVec;
 
+use super::hash::hash_of;
 use super::settings::{self, Audience};
 
 /// Makes a [`Sentence`]: `say!("Broker {id} is at {host}", id, host = listener)`. The compiler checks that all values are listed.

@@ -31,7 +31,7 @@ const OF_CONSUMER: [i16; 5] = [
 const OF_TOPIC: [i16; 3] = [CREATE_TOPICS_REQUEST.key, DELETE_TOPICS_REQUEST.key, FETCH_REQUEST.key];
 
 /// Sets aside the episodes that depend on an API of which their cluster uses an unknown version.
-pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+pub(in crate::checks) fn at_end(state: &State, out: &mut Finalizer) {
     let mut unread = HashSet::default();
     for ((key, server), ()) in state.capture.gaps.unknown_versions.iter() {
         unread.insert((key, state.cluster_at(server)));

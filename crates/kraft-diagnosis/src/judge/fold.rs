@@ -6,7 +6,7 @@ use foldhash::HashMap;
 use kraft_protocol::util::OrderBy;
 use kraft_state::State;
 
-use super::group::EntryGroup;
+use super::entry_group::EntryGroup;
 use super::incident::incidents;
 use super::problems::{FailedConnections, JudgedCapture, JudgedEpisode};
 

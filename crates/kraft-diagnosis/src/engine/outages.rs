@@ -4,7 +4,7 @@ use kraft_protocol::util::{Cache, Endpoint, Timestamp};
 use kraft_state::thresholds::MIN_OUTAGE_TIME;
 
 use super::episode::{Episode, NO_RESPONSE_OUTCOME};
-use super::rule::Blame;
+use crate::vocabulary::rule::Blame;
 
 /// The maximum number of servers that are remembered.
 const MAX_SERVERS: usize = 10_000;

@@ -7,11 +7,11 @@ use kraft_protocol::bytes::Severity;
 use kraft_protocol::util::{FindingId, OrderBy};
 use kraft_state::{ClientsAndGroups, State};
 
-use super::component::{Component, Status};
-use super::engine::{Engine, EvictionCounts, MAX_EPISODES};
 use super::episode::Episode;
-use super::finding::hash_of;
 use super::status::judge;
+use super::{Engine, EvictionCounts, MAX_EPISODES};
+use crate::vocabulary::component::{Component, Status};
+use crate::vocabulary::hash::hash_of;
 
 /// The maximum number of findings.
 const MAX_FINDINGS: usize = MAX_EPISODES;

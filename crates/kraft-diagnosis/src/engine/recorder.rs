@@ -13,13 +13,13 @@ use kraft_state::thresholds::MIN_OUTAGE_TIME;
 use kraft_state::{ClusterKey, State};
 use smallvec::SmallVec;
 
-use super::component::Component;
-use super::engine::Engine;
+use super::Engine;
 use super::episode::{Detail, Episode, Failure, Persistence};
-use super::finding::{Finding, FindingKey, FindingOrigin, LoggedFinding, add_client};
 use super::log::ExpertItem;
 use super::open_episode::{EpisodeWriter, FailureSink, OpenEpisode};
-use super::rule::{Rule, RuleRole};
+use crate::vocabulary::component::Component;
+use crate::vocabulary::finding::{Finding, FindingKey, FindingOrigin, LoggedFinding, add_client};
+use crate::vocabulary::rule::{Rule, RuleRole};
 
 /// The number of expert items in a PDU beyond which each rule only gets its first one. All are counted.
 const MAX_ITEMS: usize = 100;

@@ -1,4 +1,15 @@
-//! Everything that the checks have recorded.
+//! Records what the checks find: the episodes, and the expert log.
+
+pub(crate) mod depth;
+pub(crate) mod episode;
+pub(crate) mod eviction;
+pub(crate) mod finalizer;
+pub(crate) mod log;
+pub(crate) mod open_episode;
+mod outages;
+pub(crate) mod recorder;
+pub(crate) mod status;
+pub(crate) mod store;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,15 +20,16 @@ use kraft_protocol::util::{Cache, FindingId, NameTable, PduId, TimeDelta};
 use kraft_state::thresholds::{MIN_OUTAGE_TIME, STALE, WINDOW};
 use smallvec::SmallVec;
 
-use super::component::{Component, ComponentKind};
-use super::depth::AnalysisDepth;
-use super::episode::{Detail, Episode, EpisodeWindow, Failure, Persistence};
-use super::finding::{Location, LoggedFinding, hash_of};
-use super::log::ExpertLog;
-use super::outages::Outages;
-use super::period::Period;
-use super::rule::Rule;
-use super::store::EpisodeStore;
+use self::depth::AnalysisDepth;
+use self::episode::{Detail, Episode, EpisodeWindow, Failure, Persistence};
+use self::log::ExpertLog;
+use self::outages::Outages;
+use self::store::EpisodeStore;
+use crate::vocabulary::component::{Component, ComponentKind};
+use crate::vocabulary::finding::{Location, LoggedFinding};
+use crate::vocabulary::hash::hash_of;
+use crate::vocabulary::period::Period;
+use crate::vocabulary::rule::Rule;
 
 /// The maximum number of components that are remembered as working.
 const MAX_WORKING: usize = 400_000;
@@ -149,7 +161,7 @@ impl Engine {
         episodes.iter().find(|episode| episode.failure.symptom == symptom)
     }
 
-    /// The [stall](super::open_episode::FailureSink::stall) of one detail of a component that was last recorded, unless it has ended.
+    /// The [stall](open_episode::FailureSink::stall) of one detail of a component that was last recorded, unless it has ended.
     pub(crate) fn open_stall(&self, component: Component, detail: Detail) -> Option<&Arc<Episode>> {
         let episodes = self.open.of_detail(component, detail);
         episodes.iter().find(|episode| episode.failure.is_snapshot())

@@ -1,69 +1,18 @@
 //! The step at which a node is stuck on its way into the cluster.
 
-use std::fmt::{self, Display};
-
 use foldhash::HashSet;
-use kraft_protocol::schema::messages::{
-    BROKER_REGISTRATION_REQUEST, CONTROLLER_REGISTRATION_REQUEST, FETCH_REQUEST, FETCH_SNAPSHOT_REQUEST, VOTE_REQUEST,
-};
 use kraft_protocol::util::{Endpoint, is_loopback};
 use kraft_state::facts::raft_node_id;
 use kraft_state::thresholds::{MIN_SUSTAINED_TIME, REPEATED};
 use kraft_state::{ServerKind, State, is_like_broker};
 
-use crate::settings::Audience;
-use crate::{Component, EntryGroup, JudgedEpisode, Sentence, Status, say};
-
-/// The steps by which a node joins its cluster, in their order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum JoinStep {
-    /// The DNS lookup of a controller.
-    Resolving,
-    /// The TCP connection, up to the first response on it.
-    Connecting,
-    /// The TLS handshake.
-    Tls,
-    /// The SASL authentication.
-    Sasl,
-    /// The election of the quorum's leader, or the search for it.
-    FindingLeader,
-    /// The Fetch requests for the metadata log.
-    FetchingMetadata,
-    /// The registration at the active controller.
-    Registering,
-    /// The heartbeats until the controller unfences the broker.
-    Unfencing,
-}
-
-impl JoinStep {
-    /// The step for which a node sends requests with this API key to a controller, if it is one.
-    pub(crate) const fn of_api(key: i16) -> Option<JoinStep> {
-        if key == VOTE_REQUEST.key {
-            Some(JoinStep::FindingLeader)
-        } else if key == FETCH_REQUEST.key || key == FETCH_SNAPSHOT_REQUEST.key {
-            Some(JoinStep::FetchingMetadata)
-        } else if key == BROKER_REGISTRATION_REQUEST.key || key == CONTROLLER_REGISTRATION_REQUEST.key {
-            Some(JoinStep::Registering)
-        } else {
-            None
-        }
-    }
-}
-
-impl Display for JoinStep {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            JoinStep::Resolving => "resolving the host name",
-            JoinStep::Connecting => "connecting",
-            JoinStep::Tls => "the TLS handshake",
-            JoinStep::Sasl => "SASL authentication",
-            JoinStep::FindingLeader => "finding the leader",
-            JoinStep::FetchingMetadata => "fetching metadata",
-            JoinStep::Registering => "registering",
-            JoinStep::Unfencing => "being unfenced",
-        })
-    }
-}
+use super::entry_group::EntryGroup;
+use super::problems::JudgedEpisode;
+use crate::say;
+use crate::vocabulary::component::{Component, Status};
+use crate::vocabulary::join_step::JoinStep;
+use crate::vocabulary::sentence::Sentence;
+use crate::vocabulary::settings::Audience;
 
 /// The nodes that an entry keeps from joining.
 pub struct StuckNodes {

@@ -5,12 +5,12 @@ use kraft_protocol::util::{Endpoint, Name, NameKind, is_loopback};
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{ClientRole, HostSet, State};
 
-use super::component::{Component, ComponentKind, Status};
-use super::episode::Detail;
-use super::finding::FindingOrigin;
-use super::group::EntryGroup;
+use super::entry_group::EntryGroup;
 use super::problems::JudgedEpisode;
-use super::sentence::{Argument, Certainty};
+use crate::engine::episode::Detail;
+use crate::vocabulary::component::{Component, ComponentKind, Status};
+use crate::vocabulary::finding::FindingOrigin;
+use crate::vocabulary::sentence::{Argument, Certainty};
 
 /// The address and the node at which a problem shows, as far as they are known.
 fn place_of(problem: &JudgedEpisode, state: &State) -> [Option<Entity>; 2] {

@@ -8,8 +8,8 @@ use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::{ByteRange, ExpertGroup, Severity};
 use kraft_protocol::util::{FindingId, NameTable, PduId, SearchCursor};
 
-use super::finding::{Finding, FindingKey, FindingOrigin, Location, LoggedFinding};
-use super::rule::{Claim, Rule};
+use crate::vocabulary::finding::{Finding, FindingKey, FindingOrigin, Location, LoggedFinding};
+use crate::vocabulary::rule::{Claim, Rule};
 
 /// Where a finding is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

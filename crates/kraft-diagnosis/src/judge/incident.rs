@@ -9,15 +9,15 @@ use kraft_state::State;
 use kraft_state::thresholds::{MAX_ISR_SHRINK_DELAY, MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, QUIET, STALE};
 use smallvec::SmallVec;
 
-use super::component::{Component, ComponentKind, Status};
-use super::episode::Persistence;
-use super::finding::hash_of;
-use super::group::{EntryGroup, group_by_cause, order};
+use super::entry_group::{EntryGroup, group_by_cause, order};
 use super::links::{Entity, Links, holds_up_node};
-use super::period::{EntryState, Period};
 use super::problems::{JudgedCapture, JudgedEpisode};
-use super::rule::Blame;
-use super::sentence::Certainty;
+use crate::engine::episode::Persistence;
+use crate::vocabulary::component::{Component, ComponentKind, Status};
+use crate::vocabulary::hash::hash_of;
+use crate::vocabulary::period::{EntryState, Period};
+use crate::vocabulary::rule::Blame;
+use crate::vocabulary::sentence::Certainty;
 
 /// The maximum number of incidents with the same entity and time that are tried as the culprit of another one.
 const MAX_CULPRITS: usize = 8;

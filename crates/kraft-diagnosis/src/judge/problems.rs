@@ -14,17 +14,18 @@ use kraft_state::facts::redirects::is_unavailable;
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME};
 use kraft_state::{ClusterKey, Occurrences, State};
 
-use super::component::{Component, ComponentKind, Status};
-use super::engine::Engine;
-use super::episode::{Detail, Episode, MAX_CAUSES, Persistence, REJECTED_OUTCOME};
-use super::finding::{Citation, EventLabel, Finding, Location, LoggedFinding, hash_of};
-use super::frames::FrameSet;
-use super::log::ExpertLog;
-use super::period::{EntryState, Period};
-use super::rule::{Blame, Claim, RuleRole};
-use super::sentence::Certainty;
-use super::status::{Judgment, judge};
-use super::store::EpisodeStore;
+use crate::engine::Engine;
+use crate::engine::episode::{Detail, Episode, MAX_CAUSES, Persistence, REJECTED_OUTCOME};
+use crate::engine::log::ExpertLog;
+use crate::engine::status::{Judgment, judge};
+use crate::engine::store::EpisodeStore;
+use crate::vocabulary::component::{Component, ComponentKind, Status};
+use crate::vocabulary::finding::{Citation, EventLabel, Finding, Location, LoggedFinding};
+use crate::vocabulary::frames::FrameSet;
+use crate::vocabulary::hash::hash_of;
+use crate::vocabulary::period::{EntryState, Period};
+use crate::vocabulary::rule::{Blame, Claim, RuleRole};
+use crate::vocabulary::sentence::Certainty;
 
 /// An episode of one component with its status, and with its cause if one is known.
 #[derive(Clone, Debug)]
@@ -145,7 +146,7 @@ impl JudgedEpisode {
         self.headline.finding.rule.violation.is_some()
     }
 
-    /// Whether the problem has no cause of its own, and a symptom that [follows from other faults](super::rule::Rule::consequence).
+    /// Whether the problem has no cause of its own, and a symptom that [follows from other faults](crate::Rule::consequence).
     pub(crate) fn is_consequence(&self) -> bool {
         self.episode.failure.symptom.blame == Blame::Consequence
             && self.headline.finding.certainty() == Certainty::Symptom

@@ -11,19 +11,14 @@ use kraft_state::State;
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::MIN_OUTAGE_TIME;
 
-use super::delivery::reader::FETCH_STALLED;
-use super::delivery::standstill::OFFSET_STANDSTILL;
-use super::delivery::stuck::{COMMITS_STOPPED, CONSUMER_BLOCKED, GROUP_STUCK, PARTITION_NOT_FETCHED};
-use super::delivery::transactions::TRANSACTION_OPEN;
-use super::group::idle::MEMBER_IDLE;
-use super::words::consumer;
-use crate::component::Component;
-use crate::episode::Episode;
-use crate::finalizer::Finalizer;
-use crate::open_episode::FailureSink;
-use crate::rule::{Blame, Rule};
-use crate::say;
-use crate::sentence::{Argument, Extent, Sentence};
+use crate::checks::delivery::reader::FETCH_STALLED;
+use crate::checks::delivery::standstill::OFFSET_STANDSTILL;
+use crate::checks::delivery::stuck::{COMMITS_STOPPED, CONSUMER_BLOCKED, GROUP_STUCK, PARTITION_NOT_FETCHED};
+use crate::checks::delivery::transactions::TRANSACTION_OPEN;
+use crate::checks::group::idle::MEMBER_IDLE;
+use crate::checks::words::consumer;
+use crate::vocabulary::rule::Blame;
+use crate::{Argument, Component, Episode, Extent, FailureSink, Finalizer, Rule, Sentence, say};
 
 /// The symptoms that blame a consumer.
 static STALLS: [&Rule; 6] = [
@@ -36,7 +31,7 @@ static STALLS: [&Rule; 6] = [
 ];
 
 /// Rewords the stalls of victims. The new text names the server or the partition, by which it is folded under the fault.
-pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+pub(in crate::checks) fn at_end(state: &State, out: &mut Finalizer) {
     let mut faults: HashMap<_, Vec<_>> = HashMap::default();
     for fault in out.engine().episodes() {
         let symptom = fault.failure.symptom;

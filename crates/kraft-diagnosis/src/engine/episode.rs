@@ -14,18 +14,19 @@ use kraft_state::thresholds::{
 use kraft_state::{ClusterKey, Occurrences, Senders, State};
 use smallvec::SmallVec;
 
-use super::circumstance::{Circumstance, Circumstances, Effect};
-use super::component::{Attributes, Component, ComponentKind};
-use super::finding::{
-    Citation, Clients, Finding, FindingKey, FindingOrigin, Location, LoggedFinding, add_client, hash_of,
+use crate::vocabulary::circumstance::{Circumstance, Circumstances, Effect};
+use crate::vocabulary::component::{Attributes, Component, ComponentKind};
+use crate::vocabulary::finding::{
+    Citation, Clients, Finding, FindingKey, FindingOrigin, Location, LoggedFinding, add_client,
 };
-use super::frames::FrameSet;
-use super::joining::JoinStep;
-use super::outcomes::OutcomeCounts;
-use super::period::Period;
-use super::repeat::Repeat;
-use super::rule::{Blame, Rule};
-use super::sentence::Sentence;
+use crate::vocabulary::frames::FrameSet;
+use crate::vocabulary::hash::hash_of;
+use crate::vocabulary::join_step::JoinStep;
+use crate::vocabulary::outcomes::OutcomeCounts;
+use crate::vocabulary::period::Period;
+use crate::vocabulary::repeat::Repeat;
+use crate::vocabulary::rule::{Blame, Rule};
+use crate::vocabulary::sentence::Sentence;
 
 /// The maximum number of causes of an episode.
 pub(crate) const MAX_CAUSES: usize = 1024;
@@ -249,7 +250,7 @@ impl Failure {
     }
 
     /// Sets the text, which only states what was observed, and the remedy. The text may have
-    /// [extents](super::sentence::Extent).
+    /// [extents](crate::Extent).
     pub(crate) fn saying(mut self, text: Sentence, remedy: &'static str) -> Failure {
         self.words = Some(Box::new((text, remedy)));
         self
@@ -351,7 +352,7 @@ impl Failure {
         self
     }
 
-    /// Makes each attempt a repeat. The episode only counts once they form a [loop](super::repeat).
+    /// Makes each attempt a repeat. The episode only counts once they form a [loop](crate::vocabulary::repeat).
     pub(crate) fn looping(mut self, repeat: Repeat) -> Failure {
         self.repeat = Some(Box::new(repeat));
         self

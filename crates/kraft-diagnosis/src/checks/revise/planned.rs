@@ -21,7 +21,7 @@ use crate::{Circumstance, Episode, Finalizer, Rule};
 static NOT_RUNNING: [&Rule; 4] = [&UNKNOWN_HOST, &CANNOT_CONNECT, &CLOSED_EARLY, &NO_FIRST_RESPONSE];
 
 /// Keeps the episodes that a planned restart or a first start explains from being a warning, however long they were.
-pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+pub(in crate::checks) fn at_end(state: &State, out: &mut Finalizer) {
     excuse_restarts(state, out);
     excuse_shutdowns(state, out);
     excuse_first_start(state, out);

@@ -7,14 +7,14 @@ use kraft_protocol::util::{FindingId, PduRef};
 use kraft_state::thresholds::{MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME};
 use kraft_state::{Occurrences, State};
 
-use super::circumstance::Circumstance;
-use super::component::Component;
-use super::engine::Engine;
+use super::Engine;
 use super::episode::{Detail, Episode, Failure, Persistence};
-use super::finding::{Finding, FindingKey, FindingOrigin, LoggedFinding};
 use super::open_episode::{EpisodeWriter, FailureSink, OpenEpisode};
-use super::rule::{Rule, RuleRole};
-use super::sentence::Sentence;
+use crate::vocabulary::circumstance::Circumstance;
+use crate::vocabulary::component::Component;
+use crate::vocabulary::finding::{Finding, FindingKey, FindingOrigin, LoggedFinding};
+use crate::vocabulary::rule::{Rule, RuleRole};
+use crate::vocabulary::sentence::Sentence;
 
 /// The output of the checks at the end of the capture. It works on a copy of the engine, because a live capture goes on
 /// after a report. Unlike a [`Recorder`](super::recorder::Recorder), it adds no expert items and evicts nothing.

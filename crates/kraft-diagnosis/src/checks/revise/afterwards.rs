@@ -24,7 +24,7 @@ static OF_ATTEMPTS: [&Rule; 7] = [
 ];
 
 /// Judges the failures that were not repeated.
-pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+pub(in crate::checks) fn at_end(state: &State, out: &mut Finalizer) {
     // A broker may come back at another address. Its clients take a moment to learn that.
     out.resolve(&[&CANNOT_CONNECT], |episode, state| {
         let moved_at = episode

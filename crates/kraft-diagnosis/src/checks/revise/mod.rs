@@ -1,0 +1,6 @@
+//! The checks that declare no rule, but revise the episodes of other checks at the end of the capture.
+
+pub(super) mod afterwards;
+pub(super) mod planned;
+pub(super) mod unknown_versions;
+pub(super) mod victims;
