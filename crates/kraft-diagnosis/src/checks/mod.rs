@@ -107,7 +107,10 @@ pub fn on_message(context: &Context, engine: &mut Engine) {
     }
     latency::requests::on_message(context, out);
     let timeout = group::on_message(context, out);
-    request::on_message(context, timeout, out);
+    // The subjects `broker` and `quorum` have passed such a response to `controller`.
+    if !controller::is_response(context.facts) {
+        request::on_message(context, timeout, out);
+    }
     delivery::on_message(context, out);
 }
 

@@ -18,7 +18,6 @@ use kraft_protocol::util::{Direction, FindingId};
 use kraft_state::State;
 
 use crate::checks::context::Context;
-use crate::checks::controller;
 use crate::checks::giving_up::ClientSuccesses;
 use crate::{Finalizer, Recorder, Rule};
 
@@ -41,7 +40,7 @@ pub(super) static RULES: &[&[&Rule]] = &[
 pub(super) fn on_message(context: &Context, timeout: Option<FindingId>, out: &mut Recorder) {
     if context.facts.direction == Direction::Request {
         sasl::on_request(context, out);
-    } else if !controller::is_response(context.facts) {
+    } else {
         errors::on_response(context, timeout, out);
         versions::on_response(context, out);
         quota::on_response(context, out);
