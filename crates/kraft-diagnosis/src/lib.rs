@@ -48,6 +48,7 @@ pub use vocabulary::finding::{Citation, Finding, FindingOrigin, Location, Logged
 pub use vocabulary::frames::FrameSet;
 pub use vocabulary::hash::hash_of;
 pub use vocabulary::join_step::JoinStep;
+pub use vocabulary::outcomes::ConnectionOutcome;
 pub use vocabulary::period::{EntryState, Period};
 pub use vocabulary::rule::{Claim, Evidence, ExpertTarget, PeerReaction, Rule, RuleRole};
 pub use vocabulary::sentence::{Argument, Certainty, Sentence, Template, error_name, seconds};

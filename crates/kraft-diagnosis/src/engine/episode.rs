@@ -22,7 +22,7 @@ use crate::vocabulary::finding::{
 use crate::vocabulary::frames::FrameSet;
 use crate::vocabulary::hash::hash_of;
 use crate::vocabulary::join_step::JoinStep;
-use crate::vocabulary::outcomes::OutcomeCounts;
+use crate::vocabulary::outcomes::{ConnectionOutcome, OutcomeCounts};
 use crate::vocabulary::period::Period;
 use crate::vocabulary::repeat::Repeat;
 use crate::vocabulary::rule::{Blame, Rule};
@@ -30,12 +30,6 @@ use crate::vocabulary::sentence::Sentence;
 
 /// The maximum number of causes of an episode.
 pub(crate) const MAX_CAUSES: usize = 1024;
-
-/// The outcome of a connection that fails because of its client's settings. Other clients on its host may succeed.
-pub(crate) const REJECTED_OUTCOME: &str = "rejected";
-
-/// The [outcome](crate::Failure::outcome) of a connection whose server is silent.
-pub(crate) const NO_RESPONSE_OUTCOME: &str = "no response";
 
 /// The maximum number of periods of an episode.
 const MAX_PARTS: usize = 8;
@@ -124,8 +118,8 @@ pub struct Failure {
     pub earlier_cause: Option<FindingId>,
     /// The step of joining that fails, in case the component is a node.
     pub(crate) step: Option<JoinStep>,
-    /// For a connection that fails, how it ends: `refused`.
-    pub outcome: Option<&'static str>,
+    /// For a connection that fails, how it ends.
+    pub outcome: Option<ConnectionOutcome>,
     /// After a longer time without a failure, the next one starts a new episode.
     pub(crate) max_gap: TimeDelta,
     /// After a longer time without a failure, the next one starts a new [streak](Episode::streak).
@@ -315,7 +309,7 @@ impl Failure {
     }
 
     /// Says that a connection fails, and how it ends.
-    pub(crate) const fn outcome(mut self, outcome: &'static str) -> Failure {
+    pub(crate) const fn outcome(mut self, outcome: ConnectionOutcome) -> Failure {
         self.outcome = Some(outcome);
         self
     }

@@ -3,7 +3,8 @@
 use kraft_protocol::util::{Cache, Endpoint, Timestamp};
 use kraft_state::thresholds::MIN_OUTAGE_TIME;
 
-use super::episode::{Episode, NO_RESPONSE_OUTCOME};
+use super::episode::Episode;
+use crate::vocabulary::outcomes::ConnectionOutcome;
 use crate::vocabulary::rule::Blame;
 
 /// The maximum number of servers that are remembered.
@@ -32,7 +33,7 @@ impl Outages {
     /// Records the latest failure of an episode, if it shows that a server cannot be reached or does not respond.
     pub(crate) fn record_failure(&mut self, episode: &Episode) {
         let failure = &episode.failure;
-        if failure.symptom.blame != Blame::Outage && failure.outcome != Some(NO_RESPONSE_OUTCOME) {
+        if failure.symptom.blame != Blame::Outage && failure.outcome != Some(ConnectionOutcome::NoResponse) {
             return;
         }
         let Some(server) = episode.server() else { return };

@@ -15,7 +15,7 @@ use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME};
 use kraft_state::{ClusterKey, Occurrences, State};
 
 use crate::engine::Engine;
-use crate::engine::episode::{Detail, Episode, MAX_CAUSES, Persistence, REJECTED_OUTCOME};
+use crate::engine::episode::{Detail, Episode, MAX_CAUSES, Persistence};
 use crate::engine::log::ExpertLog;
 use crate::engine::status::{Judgment, judge};
 use crate::engine::store::EpisodeStore;
@@ -23,6 +23,7 @@ use crate::vocabulary::component::{Component, ComponentKind, Status};
 use crate::vocabulary::finding::{Citation, EventLabel, Finding, Location, LoggedFinding};
 use crate::vocabulary::frames::FrameSet;
 use crate::vocabulary::hash::hash_of;
+use crate::vocabulary::outcomes::ConnectionOutcome;
 use crate::vocabulary::period::{EntryState, Period};
 use crate::vocabulary::rule::{Blame, Claim, RuleRole};
 use crate::vocabulary::sentence::Certainty;
@@ -180,7 +181,7 @@ impl JudgedEpisode {
         let failure = &self.episode.failure;
         let has_error = failure.attributes.error.is_some_and(|code| !is_unavailable(code));
         let is_of_client = self.component.client().is_some() || self.component.kind() == ComponentKind::Group;
-        (has_error || failure.outcome == Some(REJECTED_OUTCOME)) && is_of_client
+        (has_error || failure.outcome == Some(ConnectionOutcome::Rejected)) && is_of_client
     }
 
     /// The server at which the problem shows, if there is one.

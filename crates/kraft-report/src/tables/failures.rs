@@ -6,7 +6,7 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use foldhash::HashSet;
-use kraft_diagnosis::{EntryState, FailedConnections, LoggedFinding};
+use kraft_diagnosis::{ConnectionOutcome, EntryState, FailedConnections, LoggedFinding};
 use kraft_protocol::bytes::ExpertGroup;
 use kraft_protocol::util::Endpoint;
 use kraft_state::State;
@@ -22,7 +22,7 @@ use crate::rows::{
 #[derive(Clone, Debug)]
 struct FailureRow {
     server: Endpoint,
-    outcome: &'static str,
+    outcome: ConnectionOutcome,
     headline: Arc<LoggedFinding>,
     /// What is known about the end of its failures.
     state: EntryState,
@@ -37,7 +37,7 @@ impl Row for FailureRow {
         named("Address", |row, _| Some(row.server.into())),
         status(),
         report_section(),
-        word("State", |row, _| Some(row.outcome)),
+        word("State", |row, _| Some(row.outcome.name())),
         timestamp("First seen", |row| Some(row.period.first)),
         timestamp("Last seen", |row| Some(row.period.last)),
         integer("Attempts", |row, _| to_integer(row.attempts)),

@@ -11,8 +11,8 @@ use super::waiting::{is_closed_after_records, is_response_under_way};
 use crate::checks::context::{EventContext, is_node};
 use crate::checks::words::the_client;
 use crate::{
-    Argument, Component, Detail, Episode, Extent, Failure, FailureSink, Finalizer, Finding, Recorder, Repeat, api_name,
-    rules, say,
+    Argument, Component, ConnectionOutcome, Detail, Episode, Extent, Failure, FailureSink, Finalizer, Finding,
+    Recorder, Repeat, api_name, rules, say,
 };
 
 rules! {
@@ -163,7 +163,7 @@ pub(super) fn on_server_close(context: &EventContext, out: &mut Recorder) -> Opt
         return None;
     }
 
-    let failure = context.tally(&CLOSED_REPEATEDLY).outcome("closed");
+    let failure = context.tally(&CLOSED_REPEATEDLY).outcome(ConnectionOutcome::Closed);
     let mut open = out.failure(context.endpoint(), failure);
     // A server that stops may accept some more connections, and close them.
     let has_lasted =

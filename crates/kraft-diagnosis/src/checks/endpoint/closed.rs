@@ -17,10 +17,9 @@ use super::waiting::{is_closed_after_records, request_of_client};
 use crate::checks::context::EventContext;
 use crate::checks::request::sasl::SASL_FAILED;
 use crate::checks::words::the_client;
-use crate::engine::episode::REJECTED_OUTCOME;
 use crate::{
-    Argument, Circumstance, Component, Detail, Engine, Episode, Extent, Failure, FailureSink, Finalizer, Finding,
-    JoinStep, LIKELY, Persistence, Recorder, api_name, rules, say,
+    Argument, Circumstance, Component, ConnectionOutcome, Detail, Engine, Episode, Extent, Failure, FailureSink,
+    Finalizer, Finding, JoinStep, LIKELY, Persistence, Recorder, api_name, rules, say,
 };
 
 rules! {
@@ -145,7 +144,7 @@ fn disconnected(context: &EventContext) -> Option<(i16, Failure)> {
         failure = failure.lasting(Persistence::Final);
     }
     if refused(context).is_some() {
-        failure = failure.outcome("closed");
+        failure = failure.outcome(ConnectionOutcome::Closed);
     }
     Some((api, failure))
 }
@@ -155,7 +154,7 @@ pub(super) fn weigh(mut failure: Failure, failed: FailedStep, context: &EventCon
     let is_final = match failed.step {
         Step::EncryptedResponse => encrypted::closed_after_response(context) == Some(true),
         Step::Sasl if is_at_raw_token(context) => {
-            failure.outcome = Some(REJECTED_OUTCOME);
+            failure.outcome = Some(ConnectionOutcome::Rejected);
             true
         }
         _ => is_turned_away(context, failed, engine),

@@ -8,10 +8,9 @@ use kraft_state::{Connection, PendingRequest, State};
 use super::encrypted;
 use super::waiting::{given_up, request_of_client};
 use crate::checks::context::EventContext;
-use crate::engine::episode::NO_RESPONSE_OUTCOME;
 use crate::{
-    Attributes, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, LIKELY, Persistence,
-    Recorder, any_of, rules, say,
+    Attributes, Circumstance, Component, ConnectionOutcome, Detail, Extent, Failure, FailureSink, Finalizer, Finding,
+    LIKELY, Persistence, Recorder, any_of, rules, say,
 };
 
 rules! {
@@ -118,8 +117,8 @@ fn on_idle_loss(context: &EventContext, loss: IdleLoss, fails_setup: bool, out: 
     failure.outcome = match encrypted::replaced_connection(context) {
         Some(old) if is_counted(old, endpoint, out) => None,
         None if fails_setup => None,
-        None if loss == IdleLoss::GivenUp => Some(NO_RESPONSE_OUTCOME),
-        _ => Some("closed"),
+        None if loss == IdleLoss::GivenUp => Some(ConnectionOutcome::NoResponse),
+        _ => Some(ConnectionOutcome::Closed),
     };
     let cause = say!(
         "Idle connections to {server} are {LIKELY}dropped by a middlebox",
@@ -164,7 +163,7 @@ fn on_incomplete_transfer(context: &EventContext, out: &mut Recorder) -> Option<
         .failure(&TRANSFER_INCOMPLETE)
         .saying(text, remedy)
         .normal_for(MIN_SUSTAINED_TIME)
-        .outcome(NO_RESPONSE_OUTCOME);
+        .outcome(ConnectionOutcome::NoResponse);
     let mut open = out.failure(context.endpoint(), failure);
     let is_reachable = open.episode.failure.attempts > 1
         && context.known_server().accepted_frame > open.episode.failure.first.at.frame;
@@ -203,7 +202,7 @@ fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder)
         .lasting(Persistence::Final)
         .normal_for(HANG);
     if !is_counted(connection, context.endpoint(), out) {
-        failure = failure.outcome(NO_RESPONSE_OUTCOME);
+        failure = failure.outcome(ConnectionOutcome::NoResponse);
     }
     let mut open = out.failure(context.endpoint(), failure);
 

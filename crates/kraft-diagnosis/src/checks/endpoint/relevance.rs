@@ -11,14 +11,13 @@ use kraft_state::{Occurrences, State};
 use super::path::{DATA_UNACKNOWLEDGED, IDLE_CONNECTION_LOST, REQUEST_LOST, TRANSFER_INCOMPLETE};
 use super::step::{
     API_VERSIONS_ABANDONED, CANNOT_CONNECT, CLOSED_EARLY, Ending, FOREIGN_RESPONSE, FailedStep, HANDSHAKE_FAILED,
-    HANDSHAKE_INCOMPLETE, NO_FIRST_RESPONSE, REFUSED_OUTCOME, SASL_ABANDONED, Step, UNKNOWN_HOST, is_at_client_hello,
+    HANDSHAKE_INCOMPLETE, NO_FIRST_RESPONSE, SASL_ABANDONED, Step, UNKNOWN_HOST, is_at_client_hello,
 };
 use super::unanswered::{BROKER_HANGS, ENCRYPTED_UNANSWERED};
 use super::unidentified::is_assumed;
 use crate::checks::context::is_like_node;
 use crate::checks::giving_up::ClientSuccesses;
-use crate::engine::episode::NO_RESPONSE_OUTCOME;
-use crate::{Circumstance, Component, Episode, Failure, FailureSink, Finalizer, Persistence, Rule};
+use crate::{Circumstance, Component, ConnectionOutcome, Episode, Failure, FailureSink, Finalizer, Persistence, Rule};
 
 /// The symptoms that are recorded for any server that may be Kafka's.
 static OF_ANY_SERVER: [&Rule; 11] = [
@@ -54,7 +53,8 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Final
         Circumstance::ServerStillDown,
         |episode, engine| {
             let connects = engine.current(episode.component, &CANNOT_CONNECT);
-            let goes_on = connects.is_some_and(|connects| connects.failure.outcome == Some(NO_RESPONSE_OUTCOME));
+            let goes_on =
+                connects.is_some_and(|connects| connects.failure.outcome == Some(ConnectionOutcome::NoResponse));
             goes_on && episode.is_open() && episode.failure.seen().duration() >= MIN_SUSTAINED_TIME
         },
     );
@@ -187,7 +187,7 @@ fn judge_open(episode: &mut Episode, client_host: Name, server: Endpoint, is_hos
     let are_all_unanswered =
         (hosts.has_requests || localhost.has_requests) && !hosts.has_responses && !localhost.has_responses;
     let may_be_behind_proxy = are_all_unanswered && state.capture.ports.is_server_port(server.port);
-    let is_refused = episode.failure.outcome == Some(REFUSED_OUTCOME);
+    let is_refused = episode.failure.outcome == Some(ConnectionOutcome::Refused);
     if counts && (may_be_behind_proxy || is_assumed(client_host, server, is_refused, state)) {
         episode.add_circumstance(Circumstance::PortAssumed);
         return true;
@@ -281,7 +281,8 @@ fn is_node_at_controller(episode: &Failure, client_host: Name, server: Endpoint,
     if *episode.symptom == HANDSHAKE_INCOMPLETE {
         return state.server_kind(client_host, server).is_some();
     }
-    let is_syn_unanswered = *episode.symptom == CANNOT_CONNECT && episode.outcome == Some(NO_RESPONSE_OUTCOME);
+    let is_syn_unanswered =
+        *episode.symptom == CANNOT_CONNECT && episode.outcome == Some(ConnectionOutcome::NoResponse);
     is_like_node(client_host, server, !is_syn_unanswered, &episode.seen(), state)
 }
 

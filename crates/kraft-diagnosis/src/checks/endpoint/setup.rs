@@ -13,9 +13,9 @@ use super::step::{
 };
 use super::{addresses, closed, connect, encrypted, foreign, step, tls, unanswered};
 use crate::checks::context::{EventContext, NetworkEvent};
-use crate::engine::episode::REJECTED_OUTCOME;
 use crate::{
-    Component, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, any_of,
+    Component, ConnectionOutcome, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding, Persistence,
+    Recorder, any_of,
 };
 
 /// The step that fails in an event. Returns `None` if nothing fails, or if the connection is beyond its setup.
@@ -213,8 +213,8 @@ pub(super) fn on_served(endpoint: Component, client: Option<ClientKey>, out: &mu
     out.recovery(endpoint, Detail::Whole, |failure| {
         // Java authenticates without its client id.
         let has_id = failure.attributes.client.is_some_and(|client| client.id.is_some());
-        let is_of_settings =
-            failure.outcome == Some(REJECTED_OUTCOME) || (*failure.symptom == step::SASL_ABANDONED && has_id);
+        let is_of_settings = failure.outcome == Some(ConnectionOutcome::Rejected)
+            || (*failure.symptom == step::SASL_ABANDONED && has_id);
         let is_of_other_client = is_of_settings && failure.attributes.client != client;
         let is_of_setup =
             step::RULES.contains(&failure.symptom) || *failure.symptom == unanswered::ENCRYPTED_UNANSWERED;

@@ -4,8 +4,9 @@ use kraft_net::{DnsKind, IcmpError};
 use kraft_protocol::util::{Endpoint, FrameRef, Name, NameTable};
 use kraft_state::{LookupSeries, Occurrences};
 
-use crate::engine::episode::{NO_RESPONSE_OUTCOME, REJECTED_OUTCOME};
-use crate::{Argument, Component, Extent, Failure, Finalizer, JoinStep, Rule, Sentence, api_name, rules, say};
+use crate::{
+    Argument, Component, ConnectionOutcome, Extent, Failure, Finalizer, JoinStep, Rule, Sentence, api_name, rules, say,
+};
 
 rules! {
     /// Fires when DNS lookups of an advertised host name fail or go unanswered, or, with undecrypted TLS, a name first
@@ -40,9 +41,6 @@ rules! {
     /// been unanswered at the end of the capture.
     problem NO_FIRST_RESPONSE = "no_first_response", "First request on a connection gets no response", outage;
 }
-
-/// The outcome of a SYN that gets a reset.
-pub(super) const REFUSED_OUTCOME: &str = "refused";
 
 /// A step of a client, or of a broker on its way to a controller. They come in this order, and some may be left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -194,19 +192,19 @@ impl FailedStep {
         }
     }
 
-    fn symptom_and_outcome(self) -> (&'static Rule, &'static str) {
+    fn symptom_and_outcome(self) -> (&'static Rule, ConnectionOutcome) {
         match (self.step, self.ending) {
-            (_, Ending::OtherProtocol) => (&FOREIGN_RESPONSE, REJECTED_OUTCOME),
-            (_, Ending::Unreachable(error)) => (&CANNOT_CONNECT, error.name()),
-            (Step::Resolve { .. }, _) => (&UNKNOWN_HOST, "not resolved"),
-            (Step::Connect, Ending::ByServer) => (&CANNOT_CONNECT, REFUSED_OUTCOME),
-            (Step::Connect, Ending::Unanswered) => (&CANNOT_CONNECT, NO_RESPONSE_OUTCOME),
-            (Step::Connect, Ending::ByClient) => (&HANDSHAKE_INCOMPLETE, "incomplete"),
-            (Step::TlsHandshake, _) => (&HANDSHAKE_FAILED, "TLS failed"),
-            (Step::ApiVersionsRetry, Ending::ByClient) => (&API_VERSIONS_ABANDONED, REJECTED_OUTCOME),
-            (Step::SaslToken, _) => (&SASL_ABANDONED, "closed"),
-            (_, Ending::ByServer) => (&CLOSED_EARLY, "closed"),
-            (_, Ending::ByClient | Ending::Unanswered) => (&NO_FIRST_RESPONSE, NO_RESPONSE_OUTCOME),
+            (_, Ending::OtherProtocol) => (&FOREIGN_RESPONSE, ConnectionOutcome::Rejected),
+            (_, Ending::Unreachable(error)) => (&CANNOT_CONNECT, ConnectionOutcome::Unreachable(error)),
+            (Step::Resolve { .. }, _) => (&UNKNOWN_HOST, ConnectionOutcome::NotResolved),
+            (Step::Connect, Ending::ByServer) => (&CANNOT_CONNECT, ConnectionOutcome::Refused),
+            (Step::Connect, Ending::Unanswered) => (&CANNOT_CONNECT, ConnectionOutcome::NoResponse),
+            (Step::Connect, Ending::ByClient) => (&HANDSHAKE_INCOMPLETE, ConnectionOutcome::Incomplete),
+            (Step::TlsHandshake, _) => (&HANDSHAKE_FAILED, ConnectionOutcome::TlsFailed),
+            (Step::ApiVersionsRetry, Ending::ByClient) => (&API_VERSIONS_ABANDONED, ConnectionOutcome::Rejected),
+            (Step::SaslToken, _) => (&SASL_ABANDONED, ConnectionOutcome::Closed),
+            (_, Ending::ByServer) => (&CLOSED_EARLY, ConnectionOutcome::Closed),
+            (_, Ending::ByClient | Ending::Unanswered) => (&NO_FIRST_RESPONSE, ConnectionOutcome::NoResponse),
         }
     }
 

@@ -16,10 +16,9 @@ use super::waiting::{awaits_ack_since, given_up, is_response_under_way, request_
 use crate::checks::context::{Context, EventContext};
 use crate::checks::wait::{Wait, is_timed};
 use crate::checks::words::{SEE_BREAKDOWN, sender, the_client};
-use crate::engine::episode::NO_RESPONSE_OUTCOME;
 use crate::{
-    Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder,
-    Rule, any_of, api_name, rules, say, seconds,
+    Argument, Circumstance, Component, ConnectionOutcome, Detail, Extent, Failure, FailureSink, Finalizer, Finding,
+    Persistence, Recorder, Rule, any_of, api_name, rules, say, seconds,
 };
 
 rules! {
@@ -131,7 +130,7 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
     let mut failure = context
         .failure(&ENCRYPTED_UNANSWERED)
         .saying(text, remedy)
-        .outcome(NO_RESPONSE_OUTCOME);
+        .outcome(ConnectionOutcome::NoResponse);
     if waited >= CONNECT_TIMEOUT {
         failure = failure.lasting(Persistence::Final);
     }
@@ -164,7 +163,7 @@ pub(super) fn abandoned(context: &EventContext) -> Option<(i16, Failure)> {
     let (api, _) = request.api;
     let at = PduRef::new(request.request, context.at);
     if let Some(failure) = late_response(request, connection, context.client, context.server, at, context.state) {
-        let failure = failure.setback().outcome(NO_RESPONSE_OUTCOME);
+        let failure = failure.setback().outcome(ConnectionOutcome::NoResponse);
         return Some((api, final_if_hung(failure, connection.server_delay(request, at.time))));
     }
     abandoned_request(context)?;
@@ -472,7 +471,7 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Finalizer)
         .lasting(Persistence::Held)
         .given_if(is_doubtful && !is_retransmitted, Circumstance::Inconclusive);
     if is_retransmitted {
-        failure = failure.outcome(NO_RESPONSE_OUTCOME);
+        failure = failure.outcome(ConnectionOutcome::NoResponse);
     }
     let mut episode = out.failure(Component::Client(client, Some(api)), failure);
     episode.explained_by(connection.validation.fatal_violation);

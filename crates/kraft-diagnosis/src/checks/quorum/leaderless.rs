@@ -16,10 +16,9 @@ use crate::checks::endpoint::step::CANNOT_CONNECT;
 use crate::checks::endpoint::unidentified::NAME_UNRESOLVED;
 use crate::checks::storage::restore_or_format;
 use crate::checks::words::listed;
-use crate::engine::episode::NO_RESPONSE_OUTCOME;
 use crate::{
-    Argument, Certainty, Component, Engine, Episode, Extent, Failure, FailureSink, Finalizer, Finding, JoinStep,
-    LIKELY, Persistence, Recorder, Rule, Sentence, rules, say,
+    Argument, Certainty, Component, ConnectionOutcome, Engine, Episode, Extent, Failure, FailureSink, Finalizer,
+    Finding, JoinStep, LIKELY, Persistence, Recorder, Rule, Sentence, rules, say,
 };
 
 rules! {
@@ -164,7 +163,7 @@ fn path_to_controller(episode: &Episode, state: &State) -> Option<(Name, Endpoin
     let Component::Endpoint { client_host, server } = episode.component else {
         return None;
     };
-    let is_answered = failure.outcome != Some(NO_RESPONSE_OUTCOME);
+    let is_answered = failure.outcome != Some(ConnectionOutcome::NoResponse);
     let is_unreachable =
         *failure.symptom == CANNOT_CONNECT && is_like_node(client_host, server, is_answered, &failure.seen(), state);
     let is_unresolved =

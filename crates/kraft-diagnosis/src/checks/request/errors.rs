@@ -18,10 +18,9 @@ use super::unexplained::{self, error_failure};
 use super::{access, coordinator, irreversible, misdirected, records, sasl, topics, versions};
 use crate::checks::context::{Context, is_node};
 use crate::checks::giving_up::ClientSuccesses;
-use crate::engine::episode::REJECTED_OUTCOME;
 use crate::{
-    Circumstance, Component, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding, Location, OpenEpisode,
-    PeerReaction, Persistence, Recorder, any_of, hash_of, rules,
+    Circumstance, Component, ConnectionOutcome, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding,
+    Location, OpenEpisode, PeerReaction, Persistence, Recorder, any_of, hash_of, rules,
 };
 
 rules! {
@@ -214,7 +213,7 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         // A success of another SASL user must not end this episode.
         failure.user = facts.user;
         if !is_regular_api(facts.kind.key) {
-            failure = failure.outcome(REJECTED_OUTCOME).separate_for(facts.server);
+            failure = failure.outcome(ConnectionOutcome::Rejected).separate_for(facts.server);
             failure.attributes.server = Some(facts.server);
         }
         // Records may be lost for several reasons, and each needs its own cause.
