@@ -25,7 +25,7 @@ use crate::vocabulary::frames::FrameSet;
 use crate::vocabulary::hash::hash_of;
 use crate::vocabulary::outcomes::ConnectionOutcome;
 use crate::vocabulary::period::{EntryState, Period};
-use crate::vocabulary::rule::{Blame, Claim, RuleRole};
+use crate::vocabulary::rule::{Blame, Claim, Rule, RuleRole};
 use crate::vocabulary::sentence::Certainty;
 
 /// An episode of one component with its status, and with its cause if one is known.
@@ -147,7 +147,7 @@ impl JudgedEpisode {
         self.headline.finding.rule.violation.is_some()
     }
 
-    /// Whether the problem has no cause of its own, and a symptom that [follows from other faults](crate::Rule::consequence).
+    /// Whether the problem has no cause of its own, and a symptom that [follows from other faults](Rule::consequence).
     pub(crate) fn is_consequence(&self) -> bool {
         self.episode.failure.symptom.blame == Blame::Consequence
             && self.headline.finding.certainty() == Certainty::Symptom
@@ -243,16 +243,17 @@ impl JudgedEpisode {
 
     /// Whether the problem only says in other words what another one says about the same component.
     pub fn restates(&self, other: &JudgedEpisode) -> bool {
-        let names = [
-            other.episode.failure.symptom.info.name,
-            other.headline.finding.rule.info.name,
-        ];
-        let restated = [
-            self.episode.failure.symptom.restated,
-            self.headline.finding.rule.restated,
-        ];
-        self.component.as_node() == other.component.as_node()
-            && restated.iter().flatten().any(|name| names.contains(name))
+        if self.component.as_node() != other.component.as_node() {
+            return false;
+        }
+        let own_rules = self.rules();
+        let mut restating = other.rules().into_iter().flat_map(|rule| rule.restated_by);
+        restating.any(|rule| own_rules.contains(rule))
+    }
+
+    /// The rule of the symptom, and that of the headline.
+    fn rules(&self) -> [&'static Rule; 2] {
+        [self.episode.failure.symptom, self.headline.finding.rule]
     }
 
     /// The observation that the text of an entry describes: the symptom if it is shown, and otherwise the finding.

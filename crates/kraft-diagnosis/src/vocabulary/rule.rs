@@ -55,8 +55,8 @@ pub struct Rule {
     pub violation: Option<PeerReaction>,
     /// Whether a violation is a problem only if the peer reacts to it.
     pub needs_reaction: bool,
-    /// The name of a rule that describes the same fault better.
-    pub restated: Option<&'static str>,
+    /// The rules that describe the same fault less well.
+    pub(crate) restated_by: &'static [&'static Rule],
     /// Whether the proof needs several exchanges in a row, because no single message shows the symptom.
     pub is_pattern: bool,
     /// Whether the symptom is a state that lasts, and not a series of failed attempts.
@@ -157,7 +157,7 @@ impl Rule {
             is_event: true,
             violation: None,
             needs_reaction: false,
-            restated: None,
+            restated_by: &[],
             is_pattern: false,
             is_state: false,
             can_end: false,
@@ -323,10 +323,10 @@ impl Rule {
         self
     }
 
-    /// Says that the rule with this name describes the same fault. Under an entry of that rule about the same component, a
-    /// text report leaves this one out.
-    pub(crate) const fn restates(mut self, name: &'static str) -> Rule {
-        self.restated = Some(name);
+    /// Says that these rules describe the same fault less well. Under an entry of this rule, a text report leaves out theirs
+    /// if they are about the same component.
+    pub(crate) const fn restated_by(mut self, rules: &'static [&'static Rule]) -> Rule {
+        self.restated_by = rules;
         self
     }
 

@@ -11,7 +11,7 @@ mod listeners;
 pub(crate) mod metadata_log;
 mod migration;
 mod processes;
-mod replicas;
+pub(super) mod replicas;
 mod request;
 pub(super) mod response;
 mod restarts;

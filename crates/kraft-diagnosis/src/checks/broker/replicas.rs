@@ -17,7 +17,7 @@ rules! {
     problem PARTITION_OFFLINE = "partition_offline", "Partition has no leader", state;
     /// Fires when a partition change in the metadata log sets the leader recovery state to RECOVERING, which marks a
     /// leader elected from outside the ISR. No records are lost if that replica had them all.
-    problem UNCLEAN_ELECTION = "unclean_election", "Replica from outside the in-sync replicas became the leader", restates("lost_in_unclean_election");
+    problem UNCLEAN_ELECTION = "unclean_election", "Replica from outside the in-sync replicas became the leader";
     /// Fires when the metadata log or AlterPartition responses show the same broker joining the ISR of a partition
     /// repeatedly within minutes. Several intended restarts of that broker, or reassignments, look the same.
     problem ISR_FLAPS = "isr_flaps", "Replica keeps leaving the in-sync replicas";

@@ -21,6 +21,7 @@ use super::listeners::unknown_protocol;
 use super::request::{COPIED, WITH_LOG_DIRS, duplicate_directory, foreign_directory, place, reserved_directory};
 use crate::checks::context::Context;
 use crate::checks::controller;
+use crate::checks::quorum::lag::DUPLICATE_NODE_ID;
 use crate::checks::twins::{self, same_id};
 use crate::{
     Argument, Circumstance, Citation, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, JoinStep,
@@ -39,7 +40,8 @@ rules! {
     /// Fires when a controller rejects a BrokerRegistration request with DUPLICATE_BROKER_REGISTRATION, unless the
     /// capture shows both the registration and the completed controlled shutdown of the previous process. A broker that
     /// restarts after a crash gets this error until its old session expires.
-    cause DUPLICATE_REGISTRATION = "duplicate_registration", Error, Response, "Broker id has an unexpired session of another process";
+    cause DUPLICATE_REGISTRATION = "duplicate_registration", Error, Response, "Broker id has an unexpired session of another process",
+        restated_by(&[&DUPLICATE_NODE_ID]);
     event SESSION_NOT_EXPIRED = "session_not_expired", Note, Response,
         "Stopped broker's session has not expired yet";
     /// Fires when a controller rejects a BrokerRegistration request with BROKER_ID_NOT_REGISTERED, whether or not the

@@ -23,7 +23,7 @@ rules! {
     /// period, well beyond its usual commit delay, while the partition's log keeps growing. A consumer that commits
     /// rarely, or has paused the partition, can look the same.
     problem OFFSET_STANDSTILL = "offset_standstill", "Group's committed offset does not advance while the log grows", state,
-        consequence, restates("backlog_growing");
+        consequence;
 }
 
 /// Where to look if a consumer stays at one record.

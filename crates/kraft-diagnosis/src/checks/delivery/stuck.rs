@@ -26,8 +26,7 @@ rules! {
     /// Fires when a consumer repeatedly commits the same offset of a partition for a sustained period, although its
     /// Fetch responses show records at or beyond that offset. A consumer that has paused the partition, or takes long
     /// for one record, looks the same.
-    problem GROUP_STUCK = "group_stuck", "Group keeps committing the same offset despite its lag", state,
-        restates("backlog_growing");
+    problem GROUP_STUCK = "group_stuck", "Group keeps committing the same offset despite its lag", state;
     /// Fires when an active member that has fetched records beyond the committed offset goes on fetching, but its
     /// group, which has committed before, does not advance that offset for much longer than usual. An application that
     /// commits rarely or irregularly looks the same.

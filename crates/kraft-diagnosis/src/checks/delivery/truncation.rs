@@ -6,6 +6,7 @@ use kraft_protocol::util::{Endpoint, Name, PduRef};
 use kraft_state::facts::TopicPartition;
 use kraft_state::{Logs, State, Truncation};
 
+use crate::checks::broker::replicas::UNCLEAN_ELECTION;
 use crate::checks::context::Context;
 use crate::checks::words::the_client;
 use crate::{
@@ -20,7 +21,8 @@ rules! {
     problem LOG_TRUNCATED = "log_truncated", "Partition has lost records at the end of its log";
     /// Fires when the capture shows an unclean leader election for a partition, and under that leader the log ends
     /// below an offset it had reached, or a follower that may have been in the ISR is told to truncate.
-    cause LOST_IN_UNCLEAN_ELECTION = "lost_in_unclean_election", "Records were lost in an unclean election";
+    cause LOST_IN_UNCLEAN_ELECTION = "lost_in_unclean_election", "Records were lost in an unclean election",
+        restated_by(&[&UNCLEAN_ELECTION]);
 }
 
 const CHECK_DURABILITY: &str = "Unless the topic was deleted and created again, check that \

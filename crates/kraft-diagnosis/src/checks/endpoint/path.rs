@@ -27,7 +27,7 @@ rules! {
     /// Fires when a request on a previously idle connection gets a reset or no ACK, and the server is not seen to be
     /// down, as in `idle_connection_lost`. A reboot of the broker's host during the idle time looks the same.
     cause IDLE_CONNECTION_DROPPED = "idle_connection_dropped", Warn, Sequence,
-        "Idle connection was likely dropped between client and broker", of_connection;
+        "Idle connection was likely dropped between client and broker", of_connection, restated_by(&[&REQUEST_LOST]);
     /// Fires when a server still accepts new connections, while a large segment of a request on a busy connection is
     /// retransmitted for a sustained period, or more than one connection ends in the middle of a large message. Heavy
     /// packet loss can look the same.
@@ -37,7 +37,7 @@ rules! {
     /// retransmits without getting an ACK. A host that is down, a broken path, and a firewall that drops the connection
     /// all look the same.
     note REQUEST_LOST = "request_lost", Warn, Sequence,
-        "Request is retransmitted without getting an ACK", of_connection, can_end, observation, outage, restates("idle_connection_dropped");
+        "Request is retransmitted without getting an ACK", of_connection, can_end, observation, outage;
 }
 
 /// The remedy for idle connections that are dropped.

@@ -22,7 +22,8 @@ rules! {
     /// Fires when a consumer leaves its group citing a poll timeout, or is removed after a silence longer than its
     /// session timeout. It also fires when a member older than its `max.poll.interval.ms` leaves without a reason, and
     /// then has a commit rejected or keeps leaving and rejoining.
-    problem MEMBER_TIMED_OUT = "member_timed_out", "Consumer drops out of its group";
+    problem MEMBER_TIMED_OUT = "member_timed_out", "Consumer drops out of its group",
+        restated_by(&[&UNPROMPTED_REJOIN, &rebalances::MEMBER_CHURN]);
     /// Fires when members that have sent no LeaveGroup request repeatedly disappear from the member list in the group
     /// leader's JoinGroup response. Static members and Kafka Streams applications stop without LeaveGroup by design, so
     /// scaling them down can look the same.
@@ -30,7 +31,7 @@ rules! {
     /// Fires when consumers of a group repeatedly join it again, either as established members that no response has
     /// told to rejoin, or on the connection on which they have left it. An application that changes its subscription on
     /// purpose looks the same.
-    problem UNPROMPTED_REJOIN = "unprompted_rejoin", "Consumer keeps rejoining its group unprompted", restates("member_timed_out");
+    problem UNPROMPTED_REJOIN = "unprompted_rejoin", "Consumer keeps rejoining its group unprompted";
     /// Fires when a consumer's LeaveGroup request gives a poll timeout as its reason, as the Java consumer does when
     /// the application has not called `poll()` within `max.poll.interval.ms`.
     note MAX_POLL_INTERVAL_EXCEEDED = "max_poll_interval_exceeded", Warn, Sequence,

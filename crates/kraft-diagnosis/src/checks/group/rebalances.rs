@@ -29,7 +29,7 @@ rules! {
     problem REBALANCE_STORM = "rebalance_storm", "Group keeps rebalancing", state, consequence;
     /// Fires when consumers keep leaving a group soon after they have joined it, with new joins between the leaves.
     /// Leaves that are attributed to a poll timeout do not count. Short-lived jobs that share a group id look the same.
-    problem MEMBER_CHURN = "member_churn", "Consumers keep leaving their group soon after they have joined", restates("member_timed_out");
+    problem MEMBER_CHURN = "member_churn", "Consumers keep leaving their group soon after they have joined";
 }
 
 const WAITS_FOR_MEMBER: &str = "The coordinator waits for a member that has not rejoined: one that is busy (up to `max.poll.interval.ms`) or dead (up to `session.timeout.ms`)";

@@ -15,7 +15,8 @@ use super::breakdowns::{AssessedBreakdown, Measurements};
 use super::patterns::commits_each;
 use super::requests::where_time_goes;
 use crate::checks::delivery::reader::FETCH_STALLED;
-use crate::checks::delivery::stuck::REFETCH_LOOP;
+use crate::checks::delivery::standstill::OFFSET_STANDSTILL;
+use crate::checks::delivery::stuck::{GROUP_STUCK, REFETCH_LOOP};
 use crate::checks::words::{SEE_BREAKDOWN, SEE_BROKER, consumer};
 use crate::{
     Argument, Citation, Component, Detail, Engine, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder,
@@ -27,7 +28,7 @@ rules! {
     /// shrinking, and records wait for seconds to be consumed. It may be harmless during a burst of records that the
     /// consumer later catches up with.
     problem BACKLOG_GROWING = "backlog_growing", "Consumer falls behind its producers", state,
-        consequence;
+        consequence, restated_by(&[&OFFSET_STANDSTILL, &GROUP_STUCK]);
     /// Fires when a consumer's lag grows in a partition that gets most of the new records in its topic's captured
     /// partitions, far above an even share. The consumer must also spend most of its time between fetches, or lag only
     /// in its commits. Partitions outside the capture may be just as busy.

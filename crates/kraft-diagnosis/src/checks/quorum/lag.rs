@@ -22,7 +22,7 @@ rules! {
     /// Fires when Fetch requests for the metadata log with one node id alternate between two connections to the same
     /// controller, and the correlation id goes backward more than once. A single process uses one counter for all these
     /// connections.
-    problem DUPLICATE_NODE_ID = "duplicate_node_id", Error, Sequence, "Node id is used by two processes", restates("duplicate_registration");
+    problem DUPLICATE_NODE_ID = "duplicate_node_id", Error, Sequence, "Node id is used by two processes";
     /// Fires when a node keeps fetching the same offset of the metadata log for a sustained period, although it gets
     /// successful responses and the high watermark is beyond that offset. It does not fire during a snapshot transfer,
     /// or while the quorum has no leader.

@@ -13,7 +13,7 @@ rules! {
     /// Fires when a client whose client id is that of a KRaft node's Raft client gets an ApiVersions response that
     /// lists Produce, which only broker listeners offer.
     problem RAFT_AT_BROKER = "raft_at_broker", Warn, Sequence,
-        "Raft client is connected to a broker, not a controller", can_end, restates("wrong_listener"), stuck_at(JoinStep::FindingLeader);
+        "Raft client is connected to a broker, not a controller", can_end, stuck_at(JoinStep::FindingLeader);
 }
 
 /// The remedy for a node that looks for the quorum at a broker's listener.

@@ -4,7 +4,7 @@ mod context;
 mod election;
 mod endpoints;
 pub(crate) mod fetch;
-mod lag;
+pub(super) mod lag;
 pub(super) mod leaderless;
 mod listener;
 mod rejections;

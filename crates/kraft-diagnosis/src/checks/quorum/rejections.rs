@@ -19,7 +19,7 @@ use kraft_state::{HostSet, NodeId, State};
 
 use super::context::{has_had_leader, quorum_of, self_addressed_node};
 use super::leaderless::QUORUM_WITHOUT_LEADER;
-use super::listener::USE_CONTROLLER_PORT;
+use super::listener::{RAFT_AT_BROKER, USE_CONTROLLER_PORT};
 use crate::checks::context::Context;
 use crate::checks::controller::WRONG_CLUSTER;
 use crate::checks::storage;
@@ -30,7 +30,8 @@ rules! {
     /// Fires when a Fetch request for the metadata log, or a FetchSnapshot, Vote, BeginQuorumEpoch or EndQuorumEpoch
     /// request, gets UNKNOWN_TOPIC_ID or UNKNOWN_TOPIC_OR_PARTITION. The server is only known to be a broker if its
     /// ApiVersions response on that connection lists Produce.
-    cause WRONG_LISTENER = "wrong_listener", Error, Response, "Node is connected to a broker, not a controller", stuck_at(JoinStep::FindingLeader);
+    cause WRONG_LISTENER = "wrong_listener", Error, Response, "Node is connected to a broker, not a controller", stuck_at(JoinStep::FindingLeader),
+        restated_by(&[&RAFT_AT_BROKER]);
     /// Fires when a controller rejects a request of the Raft protocol (Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch or
     /// FetchSnapshot) with INCONSISTENT_VOTER_SET.
     cause QUORUM_VOTER_SET = "quorum_voter_set", Error, Response, "Node and controller disagree on the voters";

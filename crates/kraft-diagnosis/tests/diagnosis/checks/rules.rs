@@ -162,10 +162,3 @@ fn is_item(event: &TapeEvent, place: ByteRange) -> bool {
         _ => false,
     }
 }
-
-#[test]
-fn a_rule_only_restates_one_that_exists() {
-    for name in all_rules().filter_map(|rule| rule.restated) {
-        assert!(all_rules().any(|rule| rule.info.name == name), "{name}");
-    }
-}
