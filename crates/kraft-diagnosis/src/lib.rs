@@ -53,7 +53,7 @@ pub use vocabulary::period::{EntryState, Period};
 pub use vocabulary::rule::{Claim, Evidence, ExpertTarget, PeerReaction, Rule, RuleRole};
 pub use vocabulary::sentence::{Argument, Certainty, Sentence, Template, error_name, seconds};
 
-pub(crate) use engine::episode::{Detail, Failure, Persistence};
+pub(crate) use engine::failure::{Detail, Failure, Persistence};
 pub(crate) use engine::finalizer::Finalizer;
 pub(crate) use engine::open_episode::{FailureSink, OpenEpisode, any_of};
 pub(crate) use vocabulary::component::Attributes;

@@ -8,7 +8,8 @@ use kraft_state::thresholds::{MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME};
 use kraft_state::{Occurrences, State};
 
 use super::Engine;
-use super::episode::{Detail, Episode, Failure, Persistence};
+use super::episode::Episode;
+use super::failure::{Detail, Failure, Persistence};
 use super::open_episode::{EpisodeWriter, FailureSink, OpenEpisode};
 use crate::vocabulary::circumstance::Circumstance;
 use crate::vocabulary::component::Component;

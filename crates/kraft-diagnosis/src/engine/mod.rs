@@ -3,11 +3,13 @@
 pub(crate) mod depth;
 pub(crate) mod episode;
 pub(crate) mod eviction;
+pub(crate) mod failure;
 pub(crate) mod finalizer;
 pub(crate) mod log;
 pub(crate) mod open_episode;
 mod outages;
 pub(crate) mod recorder;
+mod recurrence;
 pub(crate) mod status;
 pub(crate) mod store;
 
@@ -21,9 +23,11 @@ use kraft_state::thresholds::{MIN_OUTAGE_TIME, STALE, WINDOW};
 use smallvec::SmallVec;
 
 use self::depth::AnalysisDepth;
-use self::episode::{Detail, Episode, EpisodeWindow, Failure, Persistence};
+use self::episode::Episode;
+use self::failure::{Detail, Failure, Persistence};
 use self::log::ExpertLog;
 use self::outages::Outages;
+use self::recurrence::EpisodeWindow;
 use self::store::EpisodeStore;
 use crate::vocabulary::component::{Component, ComponentKind};
 use crate::vocabulary::finding::{Location, LoggedFinding};

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use kraft_protocol::util::FindingId;
 
 use super::Engine;
-use super::episode::{Detail, Episode, Failure};
+use super::episode::Episode;
+use super::failure::{Detail, Failure};
 use crate::vocabulary::component::Component;
 use crate::vocabulary::finding::{Finding, FindingKey, FindingOrigin, LoggedFinding};
 use crate::vocabulary::rule::{Rule, RuleRole};

@@ -14,7 +14,8 @@ use kraft_state::{ClusterKey, State};
 use smallvec::SmallVec;
 
 use super::Engine;
-use super::episode::{Detail, Episode, Failure, Persistence};
+use super::episode::Episode;
+use super::failure::{Detail, Failure, Persistence};
 use super::log::ExpertItem;
 use super::open_episode::{EpisodeWriter, FailureSink, OpenEpisode};
 use crate::vocabulary::component::Component;

@@ -7,7 +7,9 @@ use kraft_protocol::util::{TimeDelta, Timestamp};
 use kraft_state::State;
 use kraft_state::thresholds::{LATE_RESPONSE, LONG_AGO, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, REPEATED};
 
-use super::episode::{Episode, Failure, PastEpisodes, Persistence};
+use super::episode::Episode;
+use super::failure::{Failure, Persistence};
+use super::recurrence::PastEpisodes;
 use crate::say;
 use crate::vocabulary::circumstance::Effect;
 use crate::vocabulary::component::Status;
@@ -247,7 +249,7 @@ mod tests {
 
     use super::*;
     use crate::engine::Engine;
-    use crate::engine::episode::Detail;
+    use crate::engine::failure::Detail;
     use crate::engine::open_episode::{FailureSink, any_of};
     use crate::engine::recorder::Recorder;
     use crate::vocabulary::circumstance::Circumstance;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use foldhash::HashMap;
 use kraft_protocol::util::{NameTable, OrderBy};
 
-use super::episode::{Detail, Episode, Failure};
+use super::episode::Episode;
+use super::failure::{Detail, Failure};
 use crate::vocabulary::component::Component;
 
 /// The episodes of each component, sorted by detail and variant. A copy shares them until they change.

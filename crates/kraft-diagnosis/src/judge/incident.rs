@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 use super::entry_group::{EntryGroup, group_by_cause, order};
 use super::links::{Entity, Links, holds_up_node};
 use super::problems::{JudgedCapture, JudgedEpisode};
-use crate::engine::episode::Persistence;
+use crate::engine::failure::Persistence;
 use crate::vocabulary::component::{Component, ComponentKind, Status};
 use crate::vocabulary::hash::hash_of;
 use crate::vocabulary::period::{EntryState, Period};

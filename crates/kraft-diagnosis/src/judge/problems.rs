@@ -15,7 +15,8 @@ use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME};
 use kraft_state::{ClusterKey, Occurrences, State};
 
 use crate::engine::Engine;
-use crate::engine::episode::{Detail, Episode, MAX_CAUSES, Persistence};
+use crate::engine::episode::{Episode, MAX_CAUSES};
+use crate::engine::failure::{Detail, Persistence};
 use crate::engine::log::ExpertLog;
 use crate::engine::status::{Judgment, judge};
 use crate::engine::store::EpisodeStore;
