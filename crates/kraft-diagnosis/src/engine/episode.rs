@@ -359,19 +359,20 @@ impl Episode {
         }
     }
 
-    /// Records that an episode has ended with this [final length](Episode::final_length). If `next` is given, `next`
-    /// has ended and is merged into this sum of past episodes. Otherwise `self` has ended. No success lies between the
-    /// parts of one episode, so each part is judged by the whole `length`.
-    pub(crate) fn end(&mut self, next: Option<&Episode>, length: TimeDelta, recovery: Option<Location>) {
-        match next {
-            Some(next) => self.add_parts_of(next, length, recovery),
-            None => {
-                for part in &mut self.parts {
-                    part.add_ended(None, length, recovery);
-                }
-            }
+    /// Ends the episode with this [final length](Episode::final_length). No success lies between the parts of one episode,
+    /// so each part is judged by the whole `length`.
+    pub(crate) fn end(&mut self, length: TimeDelta, recovery: Option<Location>) {
+        for part in &mut self.parts {
+            part.mark_as_past(length, recovery);
         }
-        self.add_ended(next, length, recovery);
+        self.mark_as_past(length, recovery);
+    }
+
+    /// Adds the `next` episode, which has just ended with this [final length](Episode::final_length), to this sum of past
+    /// episodes.
+    pub(crate) fn add_ended(&mut self, next: &Episode, length: TimeDelta, recovery: Option<Location>) {
+        self.add_parts_of(next, length, recovery);
+        self.add_totals_of(next, length, recovery);
     }
 
     /// Adds the periods of the `next` episode, which has just ended, to those of this sum.
@@ -395,28 +396,30 @@ impl Episode {
     fn add_part(&mut self, next: &Episode, length: TimeDelta, recovery: Option<Location>) {
         if self.is_quiet_until(&next.failure) {
             let mut part = next.clone();
-            part.add_ended(None, length, recovery);
+            part.mark_as_past(length, recovery);
             self.begin_part(part);
         } else if let Some(part) = self.parts.last_mut() {
-            part.add_ended(Some(next), length, recovery);
+            part.add_totals_of(next, length, recovery);
         }
     }
 
     /// Like [`end`](Episode::end), but leaves the parts as they are.
-    fn add_ended(&mut self, next: Option<&Episode>, length: TimeDelta, recovery: Option<Location>) {
-        let latest = next.map_or(&self.failure, |next| &next.failure);
+    fn mark_as_past(&mut self, length: TimeDelta, recovery: Option<Location>) {
+        let past = self.past.get_or_insert_default();
+        past.count_episode(&self.failure, length);
+        past.record_end(length, recovery);
+    }
+
+    /// Like [`add_ended`](Episode::add_ended), but leaves the parts as they are.
+    fn add_totals_of(&mut self, next: &Episode, length: TimeDelta, recovery: Option<Location>) {
         let past = self.past.get_or_insert_default();
         // Several parties may show the same state at once, as the members of one generation show its rebalance.
-        let is_counted =
-            next.is_some() && latest.symptom.is_state && latest.first.at.frame < self.failure.last.at.frame;
+        let is_counted = next.failure.symptom.is_state && next.failure.first.at.frame < self.failure.last.at.frame;
         if !is_counted {
-            past.recurring_for = past.recurring_for.max(past.window.add(latest, length));
-            past.count = past.count.saturating_add(1);
+            past.count_episode(&next.failure, length);
         }
-        past.longest = past.longest.max(length);
-        past.recovered_at = recovery;
+        past.record_end(length, recovery);
 
-        let Some(next) = next else { return };
         self.has_mixed_failures |= next.has_mixed_failures || next.failure.differs_from(&self.failure);
         self.failure = Failure {
             attempts: self.failure.attempts.saturating_add(next.failure.attempts),

@@ -277,21 +277,32 @@ impl Engine {
     pub(crate) fn end(&mut self, episode: Arc<Episode>, recovery: Option<Location>, clock: &CaptureClock) {
         self.open.remove(&episode);
         if let Some(length) = episode.final_length(recovery, clock) {
-            self.close_past(&episode, length);
-            let earlier = self.past.take(episode.component, &episode.failure);
-            let next = earlier.as_ref().map(|_| &*episode);
-            let mut total = earlier.unwrap_or_else(|| Arc::clone(&episode));
-            let sum = Arc::make_mut(&mut total);
-            sum.end(next, length, recovery);
-            // After a restart, a client is redirected for one partition after another.
-            if let (Detail::Target(_), Some(past), false) =
-                (episode.failure.detail, &mut sum.past, episode.failure.is_redirect())
-            {
-                past.recurring_for = past.recurring_for.max(self.recurs_across_targets(&episode, length));
-            }
-            self.past.insert(total);
+            self.add_to_past(&episode, length, recovery);
         }
         self.spare = Some(episode);
+    }
+
+    /// Adds an episode that has just ended to the sum of the past episodes with its key, or starts that sum.
+    fn add_to_past(&mut self, episode: &Episode, length: TimeDelta, recovery: Option<Location>) {
+        self.close_past(episode, length);
+        let mut sum = match self.past.take(episode.component, &episode.failure) {
+            Some(mut earlier) => {
+                Arc::make_mut(&mut earlier).add_ended(episode, length, recovery);
+                earlier
+            }
+            None => {
+                let mut first = episode.clone();
+                first.end(length, recovery);
+                Arc::new(first)
+            }
+        };
+        // After a restart, a client is redirected for one partition after another.
+        if matches!(episode.failure.detail, Detail::Target(_)) && !episode.failure.is_redirect() {
+            if let Some(past) = &mut Arc::make_mut(&mut sum).past {
+                past.recurring_for = past.recurring_for.max(self.recurs_across_targets(episode, length));
+            }
+        }
+        self.past.insert(sum);
     }
 
     /// Closes the merged past episodes with the key of `later`, so that `later` is not merged into them, if it comes

@@ -18,10 +18,22 @@ pub(crate) struct PastEpisodes {
     pub(crate) recovered_at: Option<Location>,
     /// The longest time for which the sliding window has had too many episodes. `None` if it never had.
     pub(crate) recurring_for: Option<TimeDelta>,
-    pub(super) window: EpisodeWindow,
+    window: EpisodeWindow,
 }
 
 impl PastEpisodes {
+    /// Counts one more episode, with all its failures as one.
+    pub(super) fn count_episode(&mut self, failure: &Failure, length: TimeDelta) {
+        self.recurring_for = self.recurring_for.max(self.window.add(failure, length));
+        self.count = self.count.saturating_add(1);
+    }
+
+    /// Records the length of the latest episode, and the place where its component worked again, if it did.
+    pub(super) fn record_end(&mut self, length: TimeDelta, recovery: Option<Location>) {
+        self.longest = self.longest.max(length);
+        self.recovered_at = recovery;
+    }
+
     /// Whether one episode, or the warning for many short ones, has lasted so long that it never fades.
     pub(crate) fn has_lasted(&self) -> bool {
         self.longest >= MIN_OUTAGE_TIME || self.recurring_for >= Some(MIN_OUTAGE_TIME)

@@ -156,7 +156,11 @@ pub(crate) fn judge(
         .and_then(|episode| {
             let length = episode.final_length(None, clock)?;
             let mut total = Episode::clone(past.unwrap_or(episode));
-            total.end(past.map(|_| &**episode), length, None);
+            if past.is_some() {
+                total.add_ended(episode, length, None);
+            } else {
+                total.end(length, None);
+            }
             Some(Arc::new(total))
         });
     let over_time = with_open.as_ref().or(past).and_then(|total| {
