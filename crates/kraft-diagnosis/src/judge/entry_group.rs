@@ -7,7 +7,7 @@ use kraft_protocol::bytes::ExpertGroup;
 use kraft_protocol::util::{OrderBy, TimeDelta};
 use kraft_state::thresholds::QUIET;
 
-use super::problems::JudgedEpisode;
+use super::judged_episode::JudgedEpisode;
 use crate::vocabulary::component::{ComponentKind, Status};
 use crate::vocabulary::finding::LoggedFinding;
 use crate::vocabulary::period::{EntryState, Period};

@@ -8,7 +8,8 @@ use kraft_state::State;
 
 use super::entry_group::EntryGroup;
 use super::incident::incidents;
-use super::problems::{FailedConnections, JudgedCapture, JudgedEpisode};
+use super::judged_episode::JudgedEpisode;
+use super::problems::{FailedConnections, JudgedCapture};
 
 /// The entries of a report.
 #[derive(Debug, Default)]

@@ -10,8 +10,9 @@ use kraft_state::thresholds::{MAX_ISR_SHRINK_DELAY, MAX_NORMAL_WAIT, MIN_SUSTAIN
 use smallvec::SmallVec;
 
 use super::entry_group::{EntryGroup, group_by_cause, order};
+use super::judged_episode::JudgedEpisode;
 use super::links::{Entity, Links, holds_up_node};
-use super::problems::{JudgedCapture, JudgedEpisode};
+use super::problems::JudgedCapture;
 use crate::engine::failure::Persistence;
 use crate::vocabulary::component::{Component, ComponentKind, Status};
 use crate::vocabulary::hash::hash_of;

@@ -7,7 +7,7 @@ use kraft_state::thresholds::{MIN_SUSTAINED_TIME, REPEATED};
 use kraft_state::{ServerKind, State, is_like_broker};
 
 use super::entry_group::EntryGroup;
-use super::problems::JudgedEpisode;
+use super::judged_episode::JudgedEpisode;
 use crate::say;
 use crate::vocabulary::component::{Component, Status};
 use crate::vocabulary::join_step::JoinStep;

@@ -6,7 +6,7 @@ use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{ClientRole, HostSet, State};
 
 use super::entry_group::EntryGroup;
-use super::problems::JudgedEpisode;
+use super::judged_episode::JudgedEpisode;
 use crate::engine::failure::Detail;
 use crate::vocabulary::component::{Component, ComponentKind, Status};
 use crate::vocabulary::finding::FindingOrigin;
