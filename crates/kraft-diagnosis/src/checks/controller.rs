@@ -18,6 +18,7 @@ use kraft_state::{Leader, NodeId};
 
 use super::context::Context;
 use super::request::access::ACCESS_DENIED;
+use super::routine_errors::ROUTINE_ERRORS;
 use super::storage;
 use super::words::{super_user, the_client};
 use crate::{
@@ -39,12 +40,13 @@ rules! {
     /// Fires when a controller responds with REQUEST_TIMED_OUT to a BrokerRegistration, BrokerHeartbeat, AddRaftVoter,
     /// RemoveRaftVoter or UpdateRaftVoter request. Unless the response gives another reason, the request
     /// may still take effect.
-    cause TIMED_OUT = "timed_out", Warn, Response, "Controller responds with REQUEST_TIMED_OUT", repeats_error;
+    cause TIMED_OUT = "timed_out", Warn, Response, "Controller responds with REQUEST_TIMED_OUT",
+        repeats_error(&ROUTINE_ERRORS);
     /// Fires when a controller rejects a registration, a broker heartbeat, a request of the Raft protocol or a change
     /// of the voters with an error that no more specific rule explains. REQUEST_TIMED_OUT does not count, nor does
     /// INVALID_REQUEST in a Vote response that names a leader.
     cause CONTROLLER_REJECTED = "controller_rejected", Error, Response,
-        "Controller rejected the request", repeats_error;
+        "Controller rejected the request", repeats_error(&ROUTINE_ERRORS);
 }
 
 /// The responses to brokers and to changes of the voters.

@@ -15,6 +15,7 @@ pub mod protocol;
 mod quorum;
 mod request;
 mod revise;
+mod routine_errors;
 mod storage;
 mod twins;
 mod wait;

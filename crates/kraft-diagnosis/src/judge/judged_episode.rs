@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use kraft_protocol::schema::error_codes::{ClientReaction, code};
+use kraft_protocol::schema::error_codes::ClientReaction;
 use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::util::{Endpoint, FindingId, TimeDelta};
+use kraft_state::facts::ClientKey;
 use kraft_state::facts::redirects::is_unavailable;
 use kraft_state::thresholds::MIN_OUTAGE_TIME;
 use kraft_state::{ClusterKey, State};
@@ -16,7 +17,7 @@ use crate::vocabulary::finding::{Citation, Location, LoggedFinding};
 use crate::vocabulary::hash::hash_of;
 use crate::vocabulary::outcomes::ConnectionOutcome;
 use crate::vocabulary::period::{EntryState, Period};
-use crate::vocabulary::rule::{Blame, Claim, Rule};
+use crate::vocabulary::rule::{Blame, Rule};
 use crate::vocabulary::sentence::Certainty;
 
 /// An episode of one component with its status, and with its cause if one is known.
@@ -106,31 +107,37 @@ impl JudgedEpisode {
 
     /// Whether the problem only repeats an error that healthy clients get, too. The table of errors has those.
     pub(super) fn is_routine(&self, state: &State) -> bool {
-        const TOPIC_EXISTS: i64 = code("TOPIC_ALREADY_EXISTS");
-        const UNKNOWN_TOPIC: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
-
-        let (Component::Client(client, Some(api)), Some(error)) =
-            (self.component, self.headline.origin.attributes.error)
-        else {
+        let Component::Client(client, Some(api)) = self.component else {
             return false;
         };
-        if self.headline.finding.rule.claim != Claim::ErrorCode || self.status <= Status::Warning {
+        let Some(error) = self.headline.origin.attributes.error else {
+            return false;
+        };
+        let Some(routine) = self.headline.finding.rule.routine_errors else {
+            return false;
+        };
+        if self.status <= Status::Warning {
             return false;
         }
-        if self.status == Status::Resolved && error == UNKNOWN_TOPIC {
-            // The topic was being created.
+        if self.status == Status::Resolved && routine.if_soon_resolved.contains(&error) {
             return self.period.length() < MIN_OUTAGE_TIME;
+        }
+        if routine.always.contains(&error) {
+            return true;
         }
 
         // If the client stopped after the error, the error may have made a command-line tool fail.
-        let mut activity = state
-            .clients
-            .get(client)
-            .into_iter()
-            .flat_map(|client| state.activity_of(client));
-        let has_gone_on = self.is_over && activity.any(|(_, work)| work.last_request_at > self.period.last.time);
         let is_brief_retry = self.symptom.is_none() && client_reaction(api, error) == ClientReaction::Retriable;
-        error == TOPIC_EXISTS || (is_brief_retry && has_gone_on)
+        is_brief_retry && self.is_over && self.is_followed_by_request_of(client, state)
+    }
+
+    /// Whether a client has sent a request after the last evidence of the problem.
+    fn is_followed_by_request_of(&self, client: ClientKey, state: &State) -> bool {
+        let Some(client) = state.clients.get(client) else {
+            return false;
+        };
+        let mut activity = state.activity_of(client);
+        activity.any(|(_, work)| work.last_request_at > self.period.last.time)
     }
 
     /// Whether the problem is a violation of the protocol.

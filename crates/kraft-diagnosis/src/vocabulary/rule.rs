@@ -45,6 +45,8 @@ pub struct Rule {
     pub role: RuleRole,
     /// How much the texts claim to know.
     pub claim: Claim,
+    /// The error codes that need no entry in the report. Only a rule with [`Claim::ErrorCode`] has them.
+    pub(crate) routine_errors: Option<&'static RoutineErrors>,
     /// What the expert items are about. `None` if the rule has none.
     pub expert_item: Option<ExpertTarget>,
     /// The relation to the message that a finding cites.
@@ -89,6 +91,16 @@ pub enum Claim {
     Observation,
     /// The texts only repeat the error of a response, which the Info column shows anyway.
     ErrorCode,
+}
+
+/// The error codes that healthy clients get, too. Unless such an error is a problem or a warning, only the table of errors
+/// has it.
+#[derive(Debug)]
+pub(crate) struct RoutineErrors {
+    /// The codes that are routine however long they last.
+    pub(crate) always: &'static [i64],
+    /// The codes that are routine if they are resolved in less than `MIN_OUTAGE_TIME`.
+    pub(crate) if_soon_resolved: &'static [i64],
 }
 
 /// What the expert items of a rule are about.
@@ -152,6 +164,7 @@ impl Rule {
             condition: condition.trim_ascii(),
             role: RuleRole::Lint,
             claim: Claim::Explanation,
+            routine_errors: None,
             expert_item: None,
             evidence: Evidence::Cause,
             is_event: true,
@@ -251,8 +264,9 @@ impl Rule {
         self.with_claim(Claim::Observation)
     }
 
-    /// Sets [`Claim::ErrorCode`].
-    pub(crate) const fn repeats_error(self) -> Rule {
+    /// Sets [`Claim::ErrorCode`], and the codes that need no entry.
+    pub(crate) const fn repeats_error(mut self, routine: &'static RoutineErrors) -> Rule {
+        self.routine_errors = Some(routine);
         self.with_claim(Claim::ErrorCode)
     }
 

@@ -14,6 +14,7 @@ use super::operations::purpose;
 use super::records::is_unverified_transaction;
 use super::topics::is_internal;
 use crate::checks::context::{Context, is_node};
+use crate::checks::routine_errors::ROUTINE_ERRORS;
 use crate::checks::words::{error_message, said, sender, sender_with_user};
 use crate::{
     Argument, Component, Extent, Failure, Finalizer, Finding, OpenEpisode, Rule, Sentence, api_name, rules, say,
@@ -22,15 +23,16 @@ use crate::{
 rules! {
     /// Fires when a response has an error code that clients neither retry nor expect for this API, or an unknown one,
     /// and no more specific rule describes the error.
-    cause REQUEST_FAILED = "request_failed", Warn, Response, "Request failed", repeats_error;
+    cause REQUEST_FAILED = "request_failed", Warn, Response, "Request failed", repeats_error(&ROUTINE_ERRORS);
     /// Fires when a response to a client other than a broker or controller has a retriable error code, and no more
     /// specific rule describes the error. Brief errors are normal during leader changes, coordinator moves and topic
     /// creation.
-    cause RETRIABLE_ERROR = "retriable_error", Note, Response, "Request failed with a retriable error", repeats_error;
+    cause RETRIABLE_ERROR = "retriable_error", Note, Response, "Request failed with a retriable error",
+        repeats_error(&ROUTINE_ERRORS);
     /// Fires when a response has an error code that clients normally handle, such as TOPIC_ALREADY_EXISTS or
     /// ELECTION_NOT_NEEDED, and no more specific rule describes the error. This is usually harmless.
     cause EXPECTED_ERROR = "expected_error", Note, Response,
-        "Request failed with an error that clients expect", repeats_error;
+        "Request failed with an error that clients expect", repeats_error(&ROUTINE_ERRORS);
 }
 
 const COORDINATOR_NOT_AVAILABLE: i64 = code("COORDINATOR_NOT_AVAILABLE");

@@ -8,6 +8,7 @@ use kraft_state::State;
 use kraft_state::facts::ResponseError;
 
 use crate::checks::context::Context;
+use crate::checks::routine_errors::ROUTINE_ERRORS;
 use crate::checks::words::the_client;
 use crate::{Argument, Component, Finalizer, Finding, Recorder, Sentence, api_name, rules, say};
 
@@ -19,7 +20,7 @@ rules! {
     /// Fires when an ApiVersions response has an error other than UNSUPPORTED_VERSION, such as INVALID_REQUEST for an
     /// invalid client software name or version.
     cause API_VERSIONS_FAILED = "api_versions_failed", Error, Response,
-        "ApiVersions request was rejected", repeats_error;
+        "ApiVersions request was rejected", repeats_error(&ROUTINE_ERRORS);
     /// Fires when a request in a version that Kafka 4 has removed gets a response or expects none, unless it comes from
     /// a broker or controller, or the server's ApiVersions response forces such old versions. This is harmless until
     /// the brokers are upgraded.
