@@ -20,7 +20,7 @@ use crate::engine::store::EpisodeStore;
 use crate::vocabulary::component::{Component, Status};
 use crate::vocabulary::finding::{EventLabel, Finding, LoggedFinding};
 use crate::vocabulary::frames::FrameSet;
-use crate::vocabulary::period::EntryState;
+use crate::vocabulary::period::{EntryState, Period};
 use crate::vocabulary::rule::{Blame, RuleRole};
 use crate::vocabulary::sentence::Certainty;
 
@@ -69,21 +69,10 @@ impl<'a> JudgedCapture<'a> {
         };
         for episode in &episodes {
             judged.add_failed_connections(episode);
-            let open = judged.engine.open.get(episode.component, &episode.failure).cloned();
-            if episode.is_open() || open.is_none() {
-                judged.add(episode, open.as_ref());
-            }
+            judged.add_problems(episode);
         }
 
-        // Some violations only count if the peer reacts to them.
-        let with_reaction: HashSet<FindingId> = judged
-            .problems
-            .iter()
-            .filter_map(|problem| problem.follows_from)
-            .collect();
-        judged.problems.retain(|problem| {
-            !problem.headline.finding.rule.needs_reaction || with_reaction.contains(&problem.headline.id)
-        });
+        judged.drop_tolerated_violations();
         judged.drop_told_notes();
         judged.problems.retain(|problem| !problem.is_routine(state));
         judged
@@ -111,45 +100,53 @@ impl<'a> JudgedCapture<'a> {
         judge(open, past, has_worked, now, &self.state.capture.clock)
     }
 
-    /// Adds the problems of all episodes with the key of `episode`.
-    fn add(&mut self, episode: &Episode, open: Option<&Arc<Episode>>) {
+    /// Adds the problems of all episodes with the key of `episode`. If one of them is open, only that one adds them.
+    fn add_problems(&mut self, episode: &Episode) {
+        let open = self.engine.open.get(episode.component, &episode.failure).cloned();
+        if open.is_some() && !episode.is_open() {
+            return;
+        }
         if let Some(judgment) = self.judge(episode) {
             self.add_periods(&judgment);
         }
+        if let Some(open) = open {
+            self.add_causes_as_notes(&open);
+        }
+    }
 
-        // The causes of a failure that no success has followed are worth a note, even if it cannot be judged. After a
-        // redirect, that success is at another broker.
-        let Some(open) = open
-            .filter(|open| open.failure.words.is_some() && !open.failure.is_redirect() && !open.failure.is_snapshot())
-        else {
+    /// Adds the causes of a failure that no success has followed. They are worth a note, even if it cannot be judged.
+    fn add_causes_as_notes(&mut self, open: &Arc<Episode>) {
+        // After a redirect, the success is at another broker.
+        if open.failure.words.is_none() || open.failure.is_redirect() || open.failure.is_snapshot() {
             return;
-        };
+        }
         let is_stale = open.failure.is_stale(self.state.now);
         let causes = self.all_causes(open);
         let best = causes.iter().find(|cause| fits(cause, open));
         for cause in &causes {
-            let says_more = |best: &Arc<LoggedFinding>| {
-                rank(&cause.finding) == rank(&best.finding)
-                    || (cause.finding.rule != best.finding.rule && cause.finding.certainty() != Certainty::Symptom)
-            };
-            if cause.finding.rule.role == RuleRole::Cause && (!fits(cause, open) || best.is_some_and(says_more)) {
-                self.problems.push(JudgedEpisode {
-                    component: self.latest_component(open),
-                    episode: Arc::clone(open),
-                    status: Status::Note,
-                    state: if is_stale || !cause.period().reaches(self.state.now) {
-                        EntryState::LastSeen
-                    } else {
-                        EntryState::Ongoing
-                    },
-                    period: cause.period(),
-                    is_over: is_stale,
-                    is_blip: false,
-                    symptom: None,
-                    headline: Arc::clone(cause),
-                    follows_from: None,
-                });
+            if cause.finding.rule.role != RuleRole::Cause {
+                continue;
             }
+            if fits(cause, open) && best.is_some_and(|best| adds_nothing_to(&best.finding, &cause.finding)) {
+                continue;
+            }
+            let is_ongoing = !is_stale && cause.period().reaches(self.state.now);
+            self.problems.push(JudgedEpisode {
+                component: self.latest_component(open),
+                episode: Arc::clone(open),
+                status: Status::Note,
+                state: if is_ongoing {
+                    EntryState::Ongoing
+                } else {
+                    EntryState::LastSeen
+                },
+                period: cause.period(),
+                is_over: is_stale,
+                is_blip: false,
+                symptom: None,
+                headline: Arc::clone(cause),
+                follows_from: None,
+            });
         }
     }
 
@@ -158,21 +155,16 @@ impl<'a> JudgedCapture<'a> {
     fn add_periods(&mut self, whole: &Judgment) {
         let sum = &whole.episode;
         // An open episode does not include the past episodes with its key, so add those separately.
-        if let (true, Some(past)) = (sum.is_open(), self.engine.past.get(sum.component, &sum.failure)) {
-            if let Some(earlier) = self.judge_past(past) {
+        if sum.is_open() {
+            let past = self.engine.past.get(sum.component, &sum.failure);
+            if let Some(earlier) = past.and_then(|past| self.judge_past(past)) {
                 self.add_periods(&earlier);
             }
         }
 
         let mut problems = self.problems_of(whole);
         let mut parts: Vec<_> = sum.parts.iter().map(|part| self.judge_part(part, whole)).collect();
-        // A server that keeps going away is one fault, even if only some of its outages are long. A failure that still
-        // recurs at the end of the capture is one fault, too.
-        let flaps = (sum.failure.symptom.blame == Blame::Outage || whole.is_ongoing)
-            && sum.past.as_ref().is_some_and(|past| past.recurring_for.is_some());
-        let is_as_serious = |part: &Judgment| part.status.section() <= whole.status.section() && part.is_notable();
-        let are_separate = !whole.is_notable() || (!sum.is_open() && !flaps && parts.iter().any(is_as_serious));
-        if !are_separate {
+        if !have_own_statuses(&parts, whole) {
             if !self.may_span_incidents(sum, &problems) {
                 parts.clear();
             }
@@ -188,12 +180,11 @@ impl<'a> JudgedCapture<'a> {
             }
         }
         for problem in problems {
-            let list = if problem.is_blip {
-                &mut self.blips
+            if problem.is_blip {
+                self.blips.push(problem);
             } else {
-                &mut self.problems
-            };
-            list.push(problem);
+                self.problems.push(problem);
+            }
         }
     }
 
@@ -246,18 +237,10 @@ impl<'a> JudgedCapture<'a> {
         if headlines.is_empty() {
             headlines.extend(symptom.clone());
         }
-        let lacks_causes = episode.causes.len() == MAX_CAUSES
-            || (self.engine.log.evictions > 0 && episode.causes.iter().any(|id| self.engine.log.get(*id).is_none()));
+        let lacks_causes = self.lacks_causes(episode);
         let period = judgment.period(self.state);
-        // A finding that holds without being repeated, such as a wrong setting, has no `symptom`, and does not expire. Nor
-        // does a stall, which its check has found again at the end of its cluster.
-        let confirmed_at = if episode.failure.symptom.is_state && !episode.failure.fades() {
-            episode.judged_at(self.state)
-        } else {
-            period.last
-        };
-        let patience = MAX_NORMAL_WAIT.max(episode.failure.seen().mean_interval() * 2);
-        let is_long_ago = symptom.is_some() && self.state.now - confirmed_at.time > patience;
+        // A finding that holds without being repeated, such as a wrong setting, has no `symptom`, and does not expire.
+        let is_long_ago = symptom.is_some() && self.is_long_ago(episode, period);
         let mut problems = Vec::new();
         for mut headline in headlines {
             // The causes that remain would give a count that is too low.
@@ -282,6 +265,27 @@ impl<'a> JudgedCapture<'a> {
             problems.push(problem);
         }
         problems
+    }
+
+    /// Whether some causes of an episode may have been dropped or evicted.
+    fn lacks_causes(&self, episode: &Episode) -> bool {
+        if episode.causes.len() == MAX_CAUSES {
+            return true;
+        }
+        let log = &self.engine.log;
+        log.evictions > 0 && episode.causes.iter().any(|id| log.get(*id).is_none())
+    }
+
+    /// Whether the next failure of an episode with this `period` is overdue.
+    fn is_long_ago(&self, episode: &Episode, period: Period) -> bool {
+        // The check of a stall has found it again at the end of its cluster.
+        let confirmed_at = if episode.failure.symptom.is_state && !episode.failure.fades() {
+            episode.judged_at(self.state)
+        } else {
+            period.last
+        };
+        let patience = MAX_NORMAL_WAIT.max(episode.failure.seen().mean_interval() * 2);
+        self.state.now - confirmed_at.time > patience
     }
 
     /// Whether a finding is a violation of the protocol that is a problem.
@@ -313,6 +317,14 @@ impl<'a> JudgedCapture<'a> {
                 state,
             });
         }
+    }
+
+    /// Drops the violations that only count if the peer reacts to them, unless a problem follows from them.
+    fn drop_tolerated_violations(&mut self) {
+        let with_reaction = HashSet::from_iter(self.problems.iter().filter_map(|problem| problem.follows_from));
+        self.problems.retain(|problem| {
+            !problem.headline.finding.rule.needs_reaction || with_reaction.contains(&problem.headline.id)
+        });
     }
 
     /// Drops the notes whose finding explains a symptom, or adds nothing to a better cause of that symptom.
@@ -354,8 +366,10 @@ impl<'a> JudgedCapture<'a> {
             .cloned()
             .collect();
         causes.retain(|cause| cause.finding.rule.violation.is_none() || cause.finding.rule == episode.failure.symptom);
-        // A note that has ended does not explain an episode that goes on.
-        causes.retain(|cause| !(episode.is_open() && cause.finding.rule.is_note()) || self.holding.contains(&cause.id));
+        if episode.is_open() {
+            // A note that has ended does not explain an episode that goes on.
+            causes.retain(|cause| !cause.finding.rule.is_note() || self.holding.contains(&cause.id));
+        }
         causes.order_by(|cause| rank(&cause.finding));
         causes
     }
@@ -397,6 +411,27 @@ impl<'a> JudgedCapture<'a> {
             component => component,
         }
     }
+}
+
+/// Whether the `parts` of a symptom keep the statuses that they have by themselves. Otherwise, they are one fault.
+fn have_own_statuses(parts: &[Judgment], whole: &Judgment) -> bool {
+    if !whole.is_notable() {
+        return true;
+    }
+    let sum = &whole.episode;
+    let Some(past) = &sum.past else { return false };
+    // A server that keeps going away is one fault, even if only some of its outages are long. A failure that still
+    // recurs at the end of the capture is one fault, too.
+    if past.recurring_for.is_some() && (sum.failure.symptom.blame == Blame::Outage || whole.is_ongoing) {
+        return false;
+    }
+    let is_as_serious = |part: &Judgment| part.status.section() <= whole.status.section() && part.is_notable();
+    parts.iter().any(is_as_serious)
+}
+
+/// Whether a cause is worse than the `best` one, and either has the same rule or only describes the symptom.
+fn adds_nothing_to(best: &Finding, cause: &Finding) -> bool {
+    rank(cause) != rank(best) && (cause.rule == best.rule || cause.certainty() == Certainty::Symptom)
 }
 
 /// Keeps those occurrences of a finding that lie in one `part` of its episode. Without any there, it stays as it is.
