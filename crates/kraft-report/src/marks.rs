@@ -9,6 +9,7 @@ use kraft_diagnosis::{Diagnosis, EntryGroup, JudgedEpisode, LoggedFinding, PduOr
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, Severity};
 use kraft_protocol::util::{FindingId, RedactableText};
 
+use super::assemble::entry_lists;
 use super::entry::{Entry, EntryRoom, build_text};
 use super::evidence::{EvidenceLog, reason_of_occurrence};
 use super::rule_name::RuleName;
@@ -106,8 +107,7 @@ impl Marks {
     pub fn new(analysis: &Analysis, log: &mut EvidenceLog) -> Marks {
         let judged = analysis.judge();
         let diagnosis = Diagnosis::new(&judged, analysis.state());
-        let [problems, warnings, ..] =
-            super::entry_lists(&diagnosis, analysis.state(), Some(log), &mut EntryRoom::new());
+        let [problems, warnings, ..] = entry_lists(&diagnosis, analysis.state(), Some(log), &mut EntryRoom::new());
 
         let logged = logged_frames(analysis);
         let sections = diagnosis.sections().into_iter().zip([&problems, &warnings]);

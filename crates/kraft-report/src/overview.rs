@@ -122,11 +122,6 @@ impl Report {
         sections
     }
 
-    /// The rows of a section. There are none if the report lacks it.
-    pub(crate) fn rows_of(&self, section: &str) -> &[Cells] {
-        self.tables.get(section).map_or(&[], Vec::as_slice)
-    }
-
     /// The numbers of brokers and of controllers in their tables, each with its noun. A combined node counts as both.
     /// If several processes claim one id, only the ids can be counted.
     pub(crate) fn count_nodes(&self) -> [(usize, &'static str); 2] {
@@ -178,11 +173,6 @@ impl Report {
             *is_present.entry(columns.map(|column| row.text(column))).or_default() |= !has_gone;
         }
         is_present
-    }
-
-    /// The number of rows that a section lacks because it has too many.
-    pub(crate) fn omitted_rows_of(&self, section: &str) -> u64 {
-        self.rows_omitted.get(section).copied().unwrap_or(0)
     }
 }
 

@@ -7,7 +7,9 @@ use kraft_analysis::Analysis;
 use kraft_diagnosis::Diagnosis;
 use kraft_state::OriginalsOnly;
 
-use super::events::{EntryDigest, EventLog};
+use super::Report;
+use super::assemble::TapData;
+use super::events::{EVENTS_TABLE, EntryDigest, EventLog};
 use super::evidence::EvidenceLog;
 use super::rows::{TableContext, TableSection};
 use super::scope::Scope;
@@ -15,7 +17,6 @@ use super::selection::{Selection, TappedPdu};
 use super::tables::TABLES;
 use super::tables::table::Table;
 use super::timeline::TimelineBuilder;
-use super::{EVENTS_TABLE, Report, TapData};
 
 /// The index of the complete list of events. The indexes before it are those of the tables.
 pub const EVENTS_TAP: usize = TABLES.len();

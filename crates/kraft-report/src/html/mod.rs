@@ -20,12 +20,12 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use self::axis::TimeAxis;
 use self::limits::{PageLimits, omitted_note};
 use self::section::{PageSection, links};
-use super::events::{ShownEvent, split_by_importance};
+use super::events::{EVENTS_TABLE, ShownEvent, split_by_importance};
 use super::headline::Headline;
 use super::overview::MAX_OVERVIEW_ROWS;
 use super::text::lines::{pluralize, with_full_stop};
 use super::text::report::MASKED;
-use super::{EVENTS_TABLE, Report, Verdict};
+use super::{Report, Verdict};
 
 /// The maximum size of a page in bytes. Ticket systems and mail servers accept that much.
 const MAX_PAGE_BYTES: usize = 1_900_000;

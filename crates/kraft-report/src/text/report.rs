@@ -11,11 +11,11 @@ use super::layout::{TABLE_WIDTH, TextTable};
 use super::lines::{BOLD, FAINT, INDENT, Lines, NORMAL, Style, TextStyle, TimeFormat, pluralize, with_full_stop};
 use crate::cell::Cells;
 use crate::entry::{Entry, MAX_ENTRIES_SHOWN};
-use crate::events::{Event, Importance, ShownEvent, split_by_importance};
+use crate::events::{EVENTS_TABLE, Event, Importance, ShownEvent, split_by_importance};
 use crate::headline::Headline;
 use crate::overview::{MAX_OVERVIEW_ROWS, OverviewSection};
 use crate::tables::clients::format_requests;
-use crate::{EVENTS_TABLE, NotReadReason, Report, Verdict, menu};
+use crate::{NotReadReason, Report, Verdict, menu};
 
 /// The maximum number of entries in each list on a terminal.
 const MAX_ENTRIES_ON_SCREEN: usize = 10;

@@ -8,10 +8,11 @@ use serde::ser::{SerializeMap, Serializer};
 use super::layout::{TABLE_WIDTH, TextTable};
 use super::lines::{BOLD, FAINT, Lines, NORMAL, Style};
 use super::report::add_not_read;
+use crate::events::EVENTS_TABLE;
 use crate::excerpt::Excerpt;
 use crate::rows::{TableSection, omitted_rows_text};
 use crate::tables::{TABLES, layouts};
-use crate::{EVENTS_TABLE, NotReadReason, Report};
+use crate::{NotReadReason, Report};
 
 /// The name that stands for all tables.
 const ALL: &str = "all";

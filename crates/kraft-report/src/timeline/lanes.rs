@@ -11,8 +11,8 @@ use kraft_protocol::util::{
 };
 use kraft_state::{BrokerChange, Change, GroupState, QuorumNodeId, Requester, State};
 
+use super::data::{Lane, LaneSegment, LaneState, MAX_LANES};
 use super::owner::{AffectedParties, LaneOwner, TrackKey};
-use super::{Lane, LaneSegment, LaneState, MAX_LANES};
 use crate::entry::MAX_ENTRIES_SHOWN;
 use crate::rows::Rows;
 use crate::scope::{Labels, Scope};

@@ -8,7 +8,7 @@ use kraft_protocol::util::{Mergeable, Name, OrderBy, TimeDelta, TimeGrid, TimeSe
 use kraft_state::facts::ProducedRecords;
 use kraft_state::{LagValue, State};
 
-use super::{GroupLag, Interval};
+use super::data::{GroupLag, Interval};
 use crate::entry::{MAX_ENTRIES_SHOWN, text_of};
 use crate::row_entries::entry_name;
 use crate::selection::{Selection, TappedPdu};
