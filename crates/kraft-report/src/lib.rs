@@ -29,6 +29,8 @@ mod rows;
 mod rule_name;
 mod scope;
 mod selection;
+mod table_json;
+mod table_names;
 mod tables;
 mod taps;
 mod text;

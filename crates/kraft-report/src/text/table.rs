@@ -1,9 +1,6 @@
-//! Writes the tables that the user has named, as text or as JSON.
+//! Writes the tables that the user has named, as text.
 
-use std::collections::BTreeMap;
 use std::io;
-
-use serde::ser::{SerializeMap, Serializer};
 
 use super::layout::{TABLE_WIDTH, TextTable};
 use super::lines::{BOLD, FAINT, Lines, NORMAL, Style};
@@ -11,22 +8,15 @@ use super::report::add_not_read;
 use crate::events::EVENTS_TABLE;
 use crate::excerpt::Excerpt;
 use crate::rows::{TableSection, omitted_rows_text};
-use crate::tables::{TABLES, layouts};
+use crate::table_names::selected_tables;
+use crate::tables::layouts;
 use crate::{NotReadReason, Report};
-
-/// The name that stands for all tables.
-const ALL: &str = "all";
 
 /// The footnote of tables with record counts. Without it, the counts could be mistaken for all traffic of a topic, and
 /// some partitions would look unused.
 const PARTIAL_COUNTS: &str = "(A capture on one broker lacks the records of the partitions that other brokers lead.)";
 
 impl Report {
-    /// The names that [`write_tables`](Report::write_tables) takes, apart from `all`.
-    pub fn table_names() -> impl Iterator<Item = &'static str> {
-        TABLES.iter().map(|new_table| new_table().name()).chain([EVENTS_TABLE])
-    }
-
     /// Writes tables with all their rows and their main columns, followed by the parts of the capture that could not be read.
     /// The name `all` stands for all tables that have rows.
     ///
@@ -74,31 +64,6 @@ impl Report {
         }
         add_not_read(self, &mut lines);
         lines.write(out)
-    }
-
-    /// Writes a JSON object with the keys `tables`, `rows_omitted` and `not_read` of the report. It has only the named
-    /// tables, but all their columns. The timeline has the key `events`.
-    ///
-    /// # Errors
-    /// Fails in the same cases as [`write_tables`](Report::write_tables).
-    pub fn write_tables_as_json(&self, names: &[impl AsRef<str>], out: &mut impl io::Write) -> io::Result<()> {
-        let selected = selected_tables(names)?;
-        let is_selected = |table| selected.iter().any(|(name, _)| *name == table);
-        let mut tables = BTreeMap::new();
-        for layout in layouts().into_iter().filter(|layout| is_selected(layout.table)) {
-            tables.insert(layout.section.name, self.rows_of(layout.section.name));
-        }
-
-        let mut serializer = serde_json::Serializer::pretty(&mut *out);
-        let mut object = serializer.serialize_map(None)?;
-        object.serialize_entry("tables", &tables)?;
-        if is_selected(EVENTS_TABLE) {
-            object.serialize_entry("events", &self.events)?;
-        }
-        object.serialize_entry("rows_omitted", &self.rows_omitted)?;
-        object.serialize_entry("not_read", &self.not_read)?;
-        object.end()?;
-        writeln!(out)
     }
 
     fn add_section(&self, section: &TableSection, width: Option<usize>, lines: &mut Lines) {
@@ -162,28 +127,6 @@ impl Report {
         add_omitted(self.omitted_rows_of(EVENTS_TABLE), lines);
         Ok(())
     }
-}
-
-/// The tables that a list of names stands for, each once, and whether the table was named explicitly instead of through
-/// `all`.
-fn selected_tables(names: &[impl AsRef<str>]) -> io::Result<Vec<(&'static str, bool)>> {
-    let mut selected = Vec::new();
-    for name in names.iter().map(AsRef::as_ref) {
-        let matching: Vec<_> = Report::table_names()
-            .filter(|table| name == *table || name == ALL)
-            .collect();
-        if matching.is_empty() {
-            let names = Report::table_names().collect::<Vec<_>>().join(", ");
-            let message = format!("There is no table {name}, only {names} and {ALL}");
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
-        }
-        for table in matching {
-            if selected.iter().all(|(known, _)| *known != table) {
-                selected.push((table, name != ALL));
-            }
-        }
-    }
-    Ok(selected)
 }
 
 fn add_omitted(rows: u64, lines: &mut Lines) {
