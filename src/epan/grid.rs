@@ -24,12 +24,12 @@ pub(super) fn texts(mut section: TableSection) -> Vec<Vec<String>> {
         let pairs = section.columns.iter().zip(&cells);
         rows.push(
             pairs
-                .map(|((_, column_type), cell)| format_without_unit(*column_type, cell))
+                .map(|(column, cell)| format_without_unit(column.column_type, cell))
                 .collect(),
         );
     }
-    for (index, (_, column_type)) in section.columns.iter().enumerate() {
-        if !column_type.is_text() {
+    for (index, column) in section.columns.iter().enumerate() {
+        if !column.column_type.is_text() {
             pad_numbers(&mut rows, index);
         }
     }
@@ -41,7 +41,7 @@ pub(super) fn add_message(section: &mut TableSection, message: String) {
     let skipped = section
         .columns
         .iter()
-        .take_while(|(_, column_type)| !column_type.is_text())
+        .take_while(|column| !column.column_type.is_text())
         .count();
     let mut row = vec![Cell::Unknown; skipped];
     row.push(RedactableText::from(message).into());

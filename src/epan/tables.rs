@@ -100,9 +100,9 @@ fn describe_windows() -> Vec<(TapId, sys::kraft_table)> {
 
 /// Describes the window for a section of a table. All texts and arrays are leaked.
 fn describe_window(table: &str, section: &TableSection) -> sys::kraft_table {
-    let columns = section.columns.iter().map(|&(name, column_type)| sys::kraft_column {
-        name: leak_name(&grid::heading(name, column_type)),
-        is_right_aligned: (!column_type.is_text()).into(),
+    let columns = section.columns.iter().map(|column| sys::kraft_column {
+        name: leak_name(&grid::heading(column.heading, column.column_type)),
+        is_right_aligned: (!column.column_type.is_text()).into(),
     });
     sys::kraft_table {
         title: leak_name(&format!("Kafka KRaft {}", section.title)),

@@ -103,11 +103,15 @@ fn tables(capture: &Path) -> String {
         let rows = tables.remove(section.name).unwrap_or_default();
         if !rows.is_empty() {
             text += &format!("\n{}:\n", section.title);
-            text += &line(section.columns.iter().map(|(name, _)| name.to_string()).collect());
+            text += &line(section.columns.iter().map(|column| column.heading.to_owned()).collect());
         }
         for row in rows {
             let cells = section.columns.iter().zip(row.iter());
-            text += &line(cells.map(|((_, kind), (_, cell))| kind.format(cell)).collect());
+            text += &line(
+                cells
+                    .map(|(column, (_, cell))| column.column_type.format(cell))
+                    .collect(),
+            );
         }
     }
     text

@@ -78,7 +78,7 @@ fn rows_of_section(scenario: &Scenario, name: &str, section: usize, filter: impl
     let row = |cells: Vec<Cell>| {
         let columns = section.columns.iter().zip(cells);
         columns
-            .map(|((name, column_type), cell)| (*name, cell_text(*column_type, cell)))
+            .map(|(column, cell)| (column.heading, cell_text(column.column_type, cell)))
             .collect()
     };
     section.rows.into_iter().map(row).collect()

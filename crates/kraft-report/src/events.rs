@@ -21,8 +21,9 @@ use smallvec::{SmallVec, smallvec};
 use super::cell::{Cell, ColumnType};
 use super::changes;
 use super::entry::label;
-use super::rows::{Rows, TableSection};
+use super::rows::Rows;
 use super::scope::{Labels, Scope};
+use super::section::{ColumnInfo, Shown, TableSection};
 use super::selection::{Selection, TappedPdu};
 
 /// The name under which the events count as a table.
@@ -133,11 +134,11 @@ impl EventList {
             name: EVENTS_TABLE,
             title: "Timeline",
             columns: vec![
-                ("Time", ColumnType::Time),
-                ("Frame", ColumnType::Integer),
-                ("Count", ColumnType::Integer),
-                ("Last frame", ColumnType::Integer),
-                ("Description", ColumnType::Text),
+                ColumnInfo::new("time", "Time", Shown::Main(1), ColumnType::Time),
+                ColumnInfo::new("frame", "Frame", Shown::Main(2), ColumnType::Integer),
+                ColumnInfo::new("count", "Count", Shown::Main(3), ColumnType::Integer),
+                ColumnInfo::new("last_frame", "Last frame", Shown::Main(4), ColumnType::Integer),
+                ColumnInfo::new("text", "Description", Shown::Main(5), ColumnType::Text),
             ],
             rows: self.events.into_iter().map(cells).collect(),
             omitted_rows: self.evicted,

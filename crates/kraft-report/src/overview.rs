@@ -8,7 +8,6 @@ use kraft_state::QuorumRole;
 
 use super::Report;
 use super::cell::{Cell, Cells};
-use super::excerpt::Excerpt;
 use super::row_entries::status_of_word;
 use super::tables::members::{DISCONNECTED, SESSION_EXPIRED};
 use super::tables::{Layout, layouts};
@@ -92,7 +91,7 @@ impl Report {
         let mut sections: Vec<OverviewSection> = Vec::new();
         for layout in layouts() {
             let name = layout.section.name;
-            let mut rows = Excerpt::of(name).sorted(self.rows_of(name));
+            let mut rows = layout.section.sorted(self.rows_of(name));
             if self.narrowed_to.is_some() && CLUSTER_SECTIONS.contains(&name) {
                 rows.retain(|row| has_entry(row));
             }

@@ -1,4 +1,4 @@
-//! The building blocks of tables: column definitions, keyed rows, and rendered sections.
+//! The building blocks of tables: the definition of a section, keyed rows, and the context in which they are rendered.
 
 use std::borrow::Borrow;
 use std::fmt::Write;
@@ -14,10 +14,11 @@ use kraft_protocol::util::{BoundedMap, Endpoint, Name, OrderBy, RedactableText, 
 use kraft_state::State;
 use kraft_state::facts::ClientKey;
 
-use super::cell::{Cell, Cells, ColumnType, Keys};
+use super::cell::{Cell, ColumnType};
 use super::entry::{build_text, text_of};
-use super::row_entries::{RowEntries, RowEntry, RowOwner, entry_name, status_word};
+use super::row_entries::{RowEntries, RowEntry, RowOwner};
 use super::scope::{Labels, Scope};
+use super::section::{ColumnInfo, Shown, TableSection};
 use super::selection::Selection;
 
 /// The maximum number of rows in a section.
@@ -28,19 +29,16 @@ const MAX_NESTED_CELLS: usize = 250_000;
 /// The highest number of omitted rows that is counted.
 const MAX_OMITTED_ROWS: usize = 800_000;
 
-/// The name of the column that [`status`] defines.
-pub(crate) const STATUS_COLUMN: &str = "Status";
-
-/// A column of rows of type `R`.
+/// A column of rows of type `R`. The constructors are in [`columns`](super::columns).
 #[derive(Debug)]
 pub(crate) struct Column<R> {
-    name: &'static str,
+    pub(crate) info: ColumnInfo,
     source: CellSource<R>,
 }
 
 /// The function that computes the cells of a column. `None` and an empty text are unknown values.
 #[derive(Debug)]
-enum CellSource<R> {
+pub(crate) enum CellSource<R> {
     Text(fn(&R, &State, &mut RedactableText)),
     Word(fn(&R, &State) -> Option<&'static str>),
     Named(fn(&R, &State) -> Option<Argument>),
@@ -52,140 +50,18 @@ enum CellSource<R> {
     Data(ColumnType, fn(&R, &TableContext) -> Cell),
 }
 
-/// A column with text.
-pub(crate) const fn text<R>(name: &'static str, value_of: fn(&R, &State, &mut RedactableText)) -> Column<R> {
-    Column {
-        name,
-        source: CellSource::Text(value_of),
-    }
-}
-
-/// A column with fixed words, such as states. They are never masked.
-pub(crate) const fn word<R>(name: &'static str, value_of: fn(&R, &State) -> Option<&'static str>) -> Column<R> {
-    Column {
-        name,
-        source: CellSource::Word(value_of),
-    }
-}
-
-/// A column with names, addresses or partitions, which are written as in a sentence.
-pub(crate) const fn named<R>(name: &'static str, value_of: fn(&R, &State) -> Option<Argument>) -> Column<R> {
-    Column {
-        name,
-        source: CellSource::Named(value_of),
-    }
-}
-
-/// A column with counts of what was seen. If the capture has gaps, a count of 0 proves nothing and is unknown.
-pub(crate) const fn observed<R>(name: &'static str, value_of: fn(&R) -> Option<i64>) -> Column<R> {
-    Column {
-        name,
-        source: CellSource::Observed(value_of),
-    }
-}
-
-/// A column with ids, counts or offsets.
-pub(crate) const fn integer<R>(name: &'static str, value_of: fn(&R, &State) -> Option<i64>) -> Column<R> {
-    Column {
-        name,
-        source: CellSource::Integer(value_of),
-    }
-}
-
-/// A column with yes or no.
-pub(crate) const fn flag<R>(name: &'static str, value_of: fn(&R) -> Option<bool>) -> Column<R> {
-    Column {
-        name,
-        source: CellSource::Flag(value_of),
-    }
-}
-
-/// A column with durations.
-pub(crate) const fn duration<R>(name: &'static str, value_of: fn(&R) -> Option<TimeDelta>) -> Column<R> {
-    Column {
-        name,
-        source: CellSource::Duration(value_of),
-    }
-}
-
-/// A column with points in time, shown as seconds since the first frame.
-pub(crate) const fn timestamp<R>(name: &'static str, value_of: fn(&R) -> Option<Timestamp>) -> Column<R> {
-    Column {
-        name,
-        source: CellSource::Time(value_of),
-    }
-}
-
-/// A column of any type.
-pub(crate) const fn data<R>(
-    name: &'static str,
-    column_type: ColumnType,
-    cell_of: fn(&R, &TableContext) -> Cell,
-) -> Column<R> {
-    Column {
-        name,
-        source: CellSource::Data(column_type, cell_of),
-    }
-}
-
-/// The column that says in which section of the report the [owner](Row::owner) of a row has its first entry.
-pub(crate) const fn report_section<R: Row>() -> Column<R> {
-    data("Section", ColumnType::Text, |row, context| {
-        let word = context.entry_of(row).and_then(|entry| status_word(entry.status));
-        RedactableText::from(word.unwrap_or_default().to_owned()).into()
-    })
-}
-
-/// The column that names the first entry about the owner of a row: `Problem 2`.
-pub(crate) const fn status<R: Row>() -> Column<R> {
-    data(STATUS_COLUMN, ColumnType::Text, |row, context| {
-        let name = context
-            .entry_of(row)
-            .and_then(|entry| entry_name(entry.status, entry.number?));
-        RedactableText::from(name.unwrap_or_default()).into()
-    })
-}
-
-/// The column with the text of the first entry about the owner of a row.
-pub(crate) const fn problem<R: Row>() -> Column<R> {
-    data("Problem", ColumnType::Text, |row, context| {
-        let mut text = RedactableText::default();
-        if let Some(entry) = context.entry_of(row) {
-            let explanation = &entry.problem.headline;
-            explanation.finding.write(&context.state.names, &mut text);
-            let _ = write!(text.text, " (frame {})", explanation.origin.location.at.frame);
-        }
-        text.compact().into()
-    })
-}
-
-/// The column with the cluster id of a row, if another cluster has a group or topic with the same name.
-pub(crate) const fn cluster<R: Row>() -> Column<R> {
-    named("Cluster", |row, state| {
-        Some(row.labels(state).distinct_cluster(state)?.into())
-    })
-}
-
-/// A column with the client in the [labels](Row::labels) of a row: its id, or its host if it has none.
-pub(crate) const fn client<R: Row>(name: &'static str) -> Column<R> {
-    named(name, |row, state| Some(row.labels(state).client?.into()))
-}
-
-/// The column with the host of the client in the labels of a row.
-pub(crate) const fn client_address<R: Row>() -> Column<R> {
-    named("Client address", |row, state| {
-        Some(row.labels(state).client?.host.into())
-    })
-}
-
 impl<R> Column<R> {
-    const fn kind(&self) -> ColumnType {
-        match self.source {
+    pub(crate) const fn new(key: &'static str, heading: &'static str, shown: Shown, source: CellSource<R>) -> Self {
+        let column_type = match source {
             CellSource::Text(_) | CellSource::Word(_) | CellSource::Named(_) | CellSource::Flag(_) => ColumnType::Text,
             CellSource::Integer(_) | CellSource::Observed(_) => ColumnType::Integer,
             CellSource::Duration(_) => ColumnType::Duration,
             CellSource::Time(_) => ColumnType::Time,
             CellSource::Data(column_type, _) => column_type,
+        };
+        Column {
+            info: ColumnInfo::new(key, heading, shown, column_type),
+            source,
         }
     }
 
@@ -213,7 +89,7 @@ pub(crate) trait Row: Sized + 'static {
     const NAME: &'static str;
     /// The title of the section.
     const TITLE: &'static str;
-    /// The columns, from left to right.
+    /// The columns, in the order of their keys in JSON.
     const COLUMNS: &'static [Column<Self>];
 
     /// The thing whose entries in the report belong to this row. `None` if the row has no status.
@@ -379,7 +255,8 @@ impl<'a> TableContext<'a> {
         Cell::Float((time - self.state.capture.coverage.start).as_secs_f64())
     }
 
-    fn entry_of(&self, row: &impl Row) -> Option<RowEntry<'a>> {
+    /// The first entry about the owner of a row.
+    pub(crate) fn entry_of(&self, row: &impl Row) -> Option<RowEntry<'a>> {
         self.entries.of(row.owner(self.state)?)
     }
 
@@ -441,7 +318,7 @@ impl<'a> TableContext<'a> {
         TableSection {
             name: R::NAME,
             title: R::TITLE,
-            columns: R::COLUMNS.iter().map(|column| (column.name, column.kind())).collect(),
+            columns: R::COLUMNS.iter().map(|column| column.info).collect(),
             rows: rows.iter().map(|row| cells(row.borrow())).collect(),
             omitted_rows: omitted_rows + surplus as u64,
         }
@@ -503,63 +380,6 @@ impl<K: Copy + Eq + Hash, R, const MAX: usize> Rows<K, R, MAX> {
     }
 }
 
-/// A rendered section of a table.
-#[derive(Clone, Debug)]
-pub struct TableSection {
-    /// The name of the section in JSON.
-    pub name: &'static str,
-    /// The title of the section.
-    pub title: &'static str,
-    /// The name and type of each column.
-    pub columns: Vec<(&'static str, ColumnType)>,
-    /// The cells, row by row.
-    pub rows: Vec<Vec<Cell>>,
-    /// The number of further rows that exceed the limit.
-    pub omitted_rows: u64,
-}
-
-impl TableSection {
-    /// The JSON keys of the columns: *Last seen* is `last_seen`.
-    pub(crate) fn keys(&self) -> Keys {
-        self.columns.iter().map(|(name, _)| json_key(name)).collect()
-    }
-
-    /// Converts the rows to the form that a [`Report`](super::Report) has.
-    pub(crate) fn into_rows(self) -> Vec<Cells> {
-        // In the report of a small capture, most sections are empty, and their keys would take half of the time.
-        if self.rows.is_empty() {
-            return Vec::new();
-        }
-        let keys = self.keys();
-        self.rows.into_iter().map(|cells| Cells::new(&keys, cells)).collect()
-    }
-}
-
-/// Converts the name of a column to its key in JSON: *Broker %* is `broker_percent`, and *Produced/s* is
-/// `produced_per_second`.
-pub(crate) fn json_key(column: &str) -> String {
-    // These keys are older than their headings, and scripts rely on them.
-    let column = match column {
-        "Acked" => "Acknowledged",
-        "Members seen" => "Members",
-        "Section" => "Status",
-        STATUS_COLUMN => "Entry",
-        "Bytes in" => "Bytes produced",
-        "Bytes in/s" => "Bytes produced/s",
-        "Lag known in" => "Lag partitions",
-        "Got error" => "Failed",
-        "Age at send" => "Record age",
-        "Produce to fetch" => "End-to-end latency",
-        "Max produce to fetch" => "Max end-to-end latency",
-        other => other,
-    };
-    let words = match column.strip_suffix("/s") {
-        Some(quantity) => format!("{quantity} per second"),
-        None => column.replace('/', " per ").replace('%', "percent"),
-    };
-    words.to_lowercase().replace([' ', '-'], "_")
-}
-
 /// Writes a display filter for a name: `kraft.group == "billing"`. Writes nothing if the name is long or has special
 /// characters.
 pub(crate) fn write_filter(field: &str, name: Name, state: &State, out: &mut RedactableText) {
@@ -578,13 +398,7 @@ pub(crate) fn write_server_filter(server: Endpoint, state: &State, out: &mut Red
     out.text.extend(super::filter::of_server(server, &state.names));
 }
 
-/// A count as the value of an [`integer`] column.
+/// A count as the value of an [`integer`](super::columns::integer) column.
 pub(crate) fn to_integer(count: impl TryInto<i64>) -> Option<i64> {
     count.try_into().ok()
-}
-
-/// The line below a section that lacks this many rows.
-pub fn omitted_rows_text(count: u64) -> String {
-    let rows = if count == 1 { "row exceeds" } else { "rows exceed" };
-    format!("{count} more {rows} the limit. Use a filter, or split the capture with editcap")
 }

@@ -8,7 +8,6 @@ use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
 use crate::Report;
 use crate::cell::Cells;
-use crate::excerpt::Excerpt;
 use crate::overview::{MAX_OVERVIEW_ROWS, status_of};
 use crate::tables::{Layout, layouts};
 use crate::text::layout::TextTable;
@@ -36,7 +35,7 @@ pub(super) fn sections(report: &Report, limits: PageLimits) -> Vec<PageSection> 
 
 /// A table with the unhealthy rows first. A long one shows as many rows as the text does, and all of them on demand.
 fn folded_table(layout: &Layout, rows: &[Cells], omitted_rows: u64, limits: PageLimits) -> Markup {
-    let mut shown = Excerpt::of(layout.section.name).sorted(rows);
+    let mut shown = layout.section.sorted(rows);
     shown.order_by(|row| status_of(row));
     shown.truncate(limits.rows);
 
@@ -59,13 +58,13 @@ fn table(layout: &Layout, rows: &[&Cells], all_rows: &[Cells], limits: PageLimit
     html! {
         .table {
             table {
-                thead { tr { @for column in &columns { th.number[!column.is_text] { (column.name) } } } }
+                thead { tr { @for column in &columns { th.number[!column.is_text()] { (column.info.heading) } } } }
                 tbody {
                     @for (line, row) in (1..).zip(rows) {
                         tr.failing[status_of(row) == Status::Problem].degraded[status_of(row) == Status::Warning] {
                             @for column in &columns {
                                 @let text = limits.truncate(&column.texts[line]);
-                                td.number[!column.is_text].long[text.len() > MAX_UNWRAPPED_BYTES] { (text) }
+                                td.number[!column.is_text()].long[text.len() > MAX_UNWRAPPED_BYTES] { (text) }
                             }
                         }
                     }

@@ -18,12 +18,12 @@ use super::counters::Period;
 use super::failures;
 use super::table::Table;
 use crate::cell::{Cell, ColumnType};
+use crate::columns::{data, duration, integer, named, problem, report_section, status, text, timestamp};
 use crate::filter;
 use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, data, duration, integer, named, problem, report_section,
-    status, text, timestamp, to_integer,
-};
+use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
+use crate::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 /// The counters of a broker process.
@@ -54,35 +54,54 @@ impl Row for BrokerRow {
     const NAME: &'static str = "brokers";
     const TITLE: &'static str = "Brokers";
     const COLUMNS: &'static [Column<BrokerRow>] = &[
-        integer("Broker", |row, state| to_integer(row.process(state)?.node.id)),
-        status(),
-        report_section(),
-        named("Address", BrokerRow::address),
-        named("Source", |row, _| Some(row.host?.into())),
-        text("State", BrokerRow::write_state),
-        problem(),
-        data("Registered", ColumnType::Time, |row, context| {
-            let registered = row.registered(context.state);
-            registered.map_or(Cell::Unknown, |(at, _)| context.time_cell(at.time))
+        integer("broker", "Broker", Main(1), |row, state| {
+            to_integer(row.process(state)?.node.id)
         }),
-        integer("Registered frame", |row, state| {
+        status(Main(3)),
+        report_section(),
+        named("address", "Address", IfRoom(1), BrokerRow::address),
+        named("source", "Source", JsonOnly, |row, _| Some(row.host?.into())),
+        text("state", "State", Main(4), BrokerRow::write_state),
+        problem(),
+        data(
+            "registered",
+            "Registered",
+            JsonOnly,
+            ColumnType::Time,
+            |row, context| {
+                let registered = row.registered(context.state);
+                registered.map_or(Cell::Unknown, |(at, _)| context.time_cell(at.time))
+            },
+        ),
+        integer("registered_frame", "Registered frame", JsonOnly, |row, state| {
             Some(row.registered(state)?.0.frame.into())
         }),
-        integer("Broker epoch", |row, state| Some(row.registered(state)?.1)),
-        timestamp("Unfenced", |row| Some(row.unfenced?.time)),
-        integer("Unfenced frame", |row, _| Some(row.unfenced?.frame.into())),
-        timestamp("Last seen", |row| row.last_request_at),
-        integer("Heartbeats", |row, _| to_integer(row.heartbeats)),
-        duration("Longest gap", |row| row.max_heartbeat_gap),
-        integer("Metadata offset", |row, _| row.metadata_offset),
-        integer("Attempts", |row, _| to_integer(row.registration_attempts)),
-        named("Process", |row, state| {
+        integer("broker_epoch", "Broker epoch", JsonOnly, |row, state| {
+            Some(row.registered(state)?.1)
+        }),
+        timestamp("unfenced", "Unfenced", JsonOnly, |row| Some(row.unfenced?.time)),
+        integer("unfenced_frame", "Unfenced frame", JsonOnly, |row, _| {
+            Some(row.unfenced?.frame.into())
+        }),
+        timestamp("last_seen", "Last seen", IfRoom(2), |row| row.last_request_at),
+        integer("heartbeats", "Heartbeats", IfRoom(3), |row, _| {
+            to_integer(row.heartbeats)
+        }),
+        duration("longest_gap", "Longest gap", IfRoom(4), |row| row.max_heartbeat_gap),
+        integer("metadata_offset", "Metadata offset", IfRoom(5), |row, _| {
+            row.metadata_offset
+        }),
+        integer("attempts", "Attempts", IfRoom(6), |row, _| {
+            to_integer(row.registration_attempts)
+        }),
+        named("process", "Process", JsonOnly, |row, state| {
             row.process(state)?.incarnation.map(Argument::Process)
         }),
-        text("Filter", BrokerRow::write_filter),
-        named("Cluster", |row, state| {
+        text("filter", "Filter", JsonOnly, BrokerRow::write_filter),
+        named("cluster", "Cluster", Main(2), |row: &Self, state| {
             Some(state.distinct_cluster_id(row.process(state)?.node.cluster)?.into())
-        }),
+        })
+        .optional(),
     ];
 
     fn owner(&self, state: &State) -> Option<RowOwner> {

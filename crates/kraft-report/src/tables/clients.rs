@@ -16,12 +16,12 @@ use kraft_state::{ClientRole, Connection, State, is_regular_api};
 use super::counters::Period;
 use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, keys};
+use crate::columns::{data, duration, flag, integer, named, observed, problem, report_section, status, text, word};
 use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, data, duration, flag, integer, named, observed, problem,
-    report_section, status, text, to_integer, word,
-};
+use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
+use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 /// The number of batches of each producer that are decompressed for its compression ratio.
@@ -247,57 +247,87 @@ impl Row for ClientRow {
     const NAME: &'static str = "clients";
     const TITLE: &'static str = "Clients";
     const COLUMNS: &'static [Column<ClientRow>] = &[
-        named("Client", |row, _| Some(row.client.id?.into())),
-        status(),
+        named("client", "Client", Main(1), |row, _| Some(row.client.id?.into())),
+        status(Main(2)),
         report_section(),
-        named("Address", |row, _| Some(row.client.host.into())),
-        word("Role", |row, state| Some(row.role(state))),
-        named("Software", |row, state| Some(row.identity(state).software?.into())),
-        text("Authentication", |row, state, out| {
+        named("address", "Address", Main(3), |row, _| Some(row.client.host.into())),
+        word("role", "Role", JsonOnly, |row, state| Some(row.role(state))),
+        named("software", "Software", IfRoom(5), |row, state| {
+            Some(row.identity(state).software?.into())
+        }),
+        text("authentication", "Authentication", Verbose(1), |row, state, out| {
             row.identity(state).write_authentication(state, out);
         }),
-        text("User", ClientRow::write_users),
-        integer("Requests", |row, _| to_integer(row.requests)),
-        integer("Errors", |row, _| to_integer(row.errors?)),
-        word("Last outcome", |row, state| last_outcome(row.client, state)),
-        integer("Bytes", |row, _| Some(row.bytes_sent + row.bytes_received)),
-        integer("Bytes sent", |row, _| Some(row.bytes_sent)),
-        observed("Bytes received", |row| Some(row.bytes_received)),
-        integer("Connections", |row, _| to_integer(row.connections.total)),
-        integer("Max open", |row, _| to_integer(row.connections.max_open)),
-        duration("Throttled", |row| {
+        text("user", "User", IfRoom(4), ClientRow::write_users),
+        integer("requests", "Requests", Verbose(6), |row, _| to_integer(row.requests)),
+        integer("errors", "Errors", JsonOnly, |row, _| to_integer(row.errors?)),
+        word("last_outcome", "Last outcome", JsonOnly, |row, state| {
+            last_outcome(row.client, state)
+        }),
+        integer("bytes", "Bytes", JsonOnly, |row: &Self, _| {
+            Some(row.bytes_sent + row.bytes_received)
+        })
+        .sorts_rows(),
+        integer("bytes_sent", "Bytes sent", Main(4), |row, _| Some(row.bytes_sent)),
+        observed("bytes_received", "Bytes received", Main(5), |row| {
+            Some(row.bytes_received)
+        }),
+        integer("connections", "Connections", IfRoom(1), |row, _| {
+            to_integer(row.connections.total)
+        }),
+        integer("max_open", "Max open", IfRoom(2), |row, _| {
+            to_integer(row.connections.max_open)
+        }),
+        duration("throttled", "Throttled", IfRoom(3), |row| {
             Some(row.throttled).filter(|time| *time > TimeDelta::ZERO)
         }),
-        text("Acks", |row, _, out| {
+        text("acks", "Acks", JsonOnly, |row, _, out| {
             if let Some(producer) = &row.producer {
                 write_acks(producer.acks, out);
             }
         }),
-        flag("Idempotent", |row| row.producer.as_ref()?.is_idempotent),
-        flag("Transactional", |row| Some(row.producer.as_ref()?.is_transactional)),
-        text("Codec", |row, _, out| {
+        flag("idempotent", "Idempotent", Verbose(2), |row| {
+            row.producer.as_ref()?.is_idempotent
+        }),
+        flag("transactional", "Transactional", Verbose(3), |row: &Self| {
+            Some(row.producer.as_ref()?.is_transactional)
+        })
+        .rare(),
+        text("codec", "Codec", JsonOnly, |row, _, out| {
             if let Some(producer) = &row.producer {
                 write_codecs(producer.codecs, out);
             }
         }),
-        data("Compression ratio", ColumnType::Decimal, |row, _| {
-            let ratio = row.producer.as_ref().and_then(|producer| producer.compression_ratio());
-            ratio.map_or(Cell::Unknown, Cell::Float)
-        }),
-        integer("Records/batch", |row, _| {
+        data(
+            "compression_ratio",
+            "Compression ratio",
+            Verbose(4),
+            ColumnType::Decimal,
+            |row, _| {
+                let ratio = row.producer.as_ref().and_then(|producer| producer.compression_ratio());
+                ratio.map_or(Cell::Unknown, Cell::Float)
+            },
+        ),
+        integer("records_per_batch", "Records/batch", Verbose(5), |row, _| {
             let producer = row.producer.as_ref()?;
             to_integer((producer.records + producer.batches / 2).checked_div(producer.batches)?)
         }),
-        data("API versions", ColumnType::List(format_versions), |row, _| {
-            row.apis.iter().map(ApiUsage::versions).collect()
-        }),
         data(
+            "api_versions",
+            "API versions",
+            JsonOnly,
+            ColumnType::List(format_versions),
+            |row, _| row.apis.iter().map(ApiUsage::versions).collect(),
+        ),
+        data(
+            "requests_by_api",
             "Requests by API",
+            Verbose(7),
             ColumnType::List(format_requests),
             ClientRow::requests,
         ),
         problem(),
-        data("Filter", ColumnType::Text, |row, context| {
+        data("filter", "Filter", JsonOnly, ColumnType::Text, |row, context| {
             context.client_filter(row.client).into()
         }),
     ];

@@ -10,12 +10,14 @@ use super::counters::{Durations, TopicCounters, TopicsByClient, sum_of};
 use super::replication::ReaderPosition;
 use super::table::Table;
 use crate::cell::ColumnType;
-use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, client, client_address, cluster, data, duration, integer,
-    named, observed, report_section, status, timestamp, to_integer, word,
+use crate::columns::{
+    client, client_address, cluster, data, duration, integer, named, observed, report_section, status, timestamp, word,
 };
+use crate::row_entries::RowOwner;
+use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
+use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::section::{CLIENT, TableSection};
 use crate::selection::TappedPdu;
 
 /// The maximum number of connections whose fetches are counted.
@@ -99,26 +101,42 @@ impl Row for ConsumerRow {
     const NAME: &'static str = "consumers";
     const TITLE: &'static str = "Consumers";
     const COLUMNS: &'static [Column<ConsumerRow>] = &[
-        client("Client"),
-        status(),
+        client(Main(1)),
+        status(Main(2)),
         report_section(),
-        client_address(),
-        named("Topic", |row, _| Some(row.topic.into())),
-        integer("Partitions", |row, _| to_integer(row.partitions?)),
-        observed("Received", |row| to_integer(row.received.records)),
-        integer("Delivered", |row, _| row.deliveries.delivered),
-        integer("Delivered again", |row, _| row.deliveries.again),
-        observed("Skipped", |row| row.deliveries.skipped),
-        integer("Aborted", |row, _| row.deliveries.aborted),
-        integer("Unfetched", |row, _| row.unfetched),
-        observed("Bytes", |row| to_integer(row.received.bytes)),
-        observed("Fetches", |row| to_integer(row.fetches?.responses)),
-        observed("With records", |row| to_integer(row.received.messages)),
-        duration("Latency", |row| row.fetches?.latency.mean()),
-        duration("Pause", |row| row.fetches?.pause.mean()),
-        timestamp("Last record", |row| Some(row.received.period?.last)),
-        timestamp("Last fetch", |row| row.fetches?.last_request.map(|(time, _)| time)),
-        word("Isolation", |row, _| {
+        client_address(Verbose(6)),
+        named("topic", "Topic", Main(3), |row, _| Some(row.topic.into())),
+        integer("partitions", "Partitions", JsonOnly, |row, _| {
+            to_integer(row.partitions?)
+        }),
+        observed("received", "Received", Main(5), |row: &Self| {
+            to_integer(row.received.records)
+        })
+        .sorts_rows(),
+        integer("delivered", "Delivered", JsonOnly, |row, _| row.deliveries.delivered),
+        integer("delivered_again", "Delivered again", IfRoom(1), |row: &Self, _| {
+            row.deliveries.again
+        })
+        .rare(),
+        observed("skipped", "Skipped", IfRoom(2), |row: &Self| row.deliveries.skipped).rare(),
+        integer("aborted", "Aborted", IfRoom(3), |row: &Self, _| row.deliveries.aborted).rare(),
+        integer("unfetched", "Unfetched", IfRoom(4), |row, _| row.unfetched),
+        observed("bytes", "Bytes", Verbose(2), |row| to_integer(row.received.bytes)),
+        observed("fetches", "Fetches", IfRoom(6), |row| {
+            to_integer(row.fetches?.responses)
+        }),
+        observed("with_records", "With records", Verbose(1), |row| {
+            to_integer(row.received.messages)
+        }),
+        duration("latency", "Latency", JsonOnly, |row| row.fetches?.latency.mean()),
+        duration("pause", "Pause", IfRoom(7), |row| row.fetches?.pause.mean()),
+        timestamp("last_record", "Last record", JsonOnly, |row| {
+            Some(row.received.period?.last)
+        }),
+        timestamp("last_fetch", "Last fetch", IfRoom(5), |row| {
+            row.fetches?.last_request.map(|(time, _)| time)
+        }),
+        word("isolation", "Isolation", IfRoom(8), |row, _| {
             let config = row.fetches?.config()?;
             Some(if config.is_read_committed {
                 "read_committed"
@@ -126,13 +144,19 @@ impl Row for ConsumerRow {
                 "read_uncommitted"
             })
         }),
-        integer("Min bytes", |row, _| to_integer(row.fetches?.config()?.min_bytes)),
-        named("Member of", |row, state| Some(row.member_of(state)?.into())),
-        duration("Max wait", |row| Some(row.fetches?.config()?.max_wait)),
-        data("Filter", ColumnType::Text, |row, context| {
+        integer("min_bytes", "Min bytes", Verbose(3), |row, _| {
+            to_integer(row.fetches?.config()?.min_bytes)
+        }),
+        named("member_of", "Member of", Verbose(5), |row, state| {
+            Some(row.member_of(state)?.into())
+        }),
+        duration("max_wait", "Max wait", Verbose(4), |row| {
+            Some(row.fetches?.config()?.max_wait)
+        }),
+        data("filter", "Filter", JsonOnly, ColumnType::Text, |row, context| {
             context.client_filter(row.client).into()
         }),
-        cluster(),
+        cluster(Main(4)),
     ];
 
     fn owner(&self, _: &State) -> Option<RowOwner> {
@@ -156,16 +180,22 @@ impl Row for ConsumedPartitionRow {
     const NAME: &'static str = "consumed";
     const TITLE: &'static str = "Consumed records by partition";
     const COLUMNS: &'static [Column<ConsumedPartitionRow>] = &[
-        named("Client", |row, _| Some(row.reader.into())),
-        client_address(),
-        named("Partition", |row, _| Some(row.target.into())),
-        integer("Delivered", |row, _| row.deliveries.delivered),
-        integer("Delivered again", |row, _| row.deliveries.again),
-        observed("Skipped", |row| row.deliveries.skipped),
-        integer("Aborted", |row, _| row.deliveries.aborted),
-        integer("Position", |row, _| row.position?.next_offset),
-        integer("Log end", |row, _| row.position?.end_offset),
-        cluster(),
+        named(CLIENT, "Client", Main(1), |row: &Self, _| Some(row.reader.into())).with_client_ids(),
+        client_address(JsonOnly),
+        named("partition", "Partition", Main(2), |row, _| Some(row.target.into())),
+        integer("delivered", "Delivered", Main(4), |row: &Self, _| {
+            row.deliveries.delivered
+        })
+        .sorts_rows(),
+        integer("delivered_again", "Delivered again", IfRoom(1), |row: &Self, _| {
+            row.deliveries.again
+        })
+        .rare(),
+        observed("skipped", "Skipped", IfRoom(2), |row: &Self| row.deliveries.skipped).rare(),
+        integer("aborted", "Aborted", JsonOnly, |row, _| row.deliveries.aborted),
+        integer("position", "Position", IfRoom(3), |row, _| row.position?.next_offset),
+        integer("log_end", "Log end", IfRoom(4), |row, _| row.position?.end_offset),
+        cluster(Main(3)),
     ];
 
     fn labels(&self, state: &State) -> Labels {

@@ -14,12 +14,12 @@ use kraft_state::{NodeId, State};
 use super::counters::Period;
 use super::table::Table;
 use crate::cell::{Cell, ColumnType};
+use crate::columns::{client, client_address, data, integer, named, report_section, status, text, timestamp, word};
 use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, client, client_address, data, integer, named, report_section,
-    status, text, timestamp, to_integer, word,
-};
+use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
+use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 /// The maximum number of rows. One response can have an error for each of thousands of topics.
@@ -78,28 +78,38 @@ impl Row for ErrorRow {
     const NAME: &'static str = "errors";
     const TITLE: &'static str = "Errors";
     const COLUMNS: &'static [Column<ErrorRow>] = &[
-        client("Client"),
-        status(),
+        client(Main(1)),
+        status(Main(2)),
         report_section(),
-        word("API", |row, _| Some(schema::api(row.key.api)?.name)),
-        text("Error", |row, _, out| match ErrorCode::from_code(row.key.code.into()) {
-            Some(error) => out.text.push_str(error.name),
-            None => _ = write!(out.text, "error {}", row.key.code),
+        word("api", "API", IfRoom(3), |row, _| Some(schema::api(row.key.api)?.name)),
+        text("error", "Error", Main(3), |row, _, out| {
+            match ErrorCode::from_code(row.key.code.into()) {
+                Some(error) => out.text.push_str(error.name),
+                None => _ = write!(out.text, "error {}", row.key.code),
+            }
         }),
-        named("Resource", |row, _| {
+        named("resource", "Resource", IfRoom(4), |row, _| {
             Some(Argument::Target(TopicPartition {
                 topic: row.key.resource?,
                 partition: row.partition,
             }))
         }),
-        integer("Responses", |row, _| to_integer(row.responses)),
-        timestamp("First", |row| Some(row.period.first)),
-        timestamp("Last", |row| Some(row.period.last)),
-        named("Server", |row, _| Some(row.key.server.into())),
-        client_address(),
-        named("Forwarded by", |row, _| Some(row.key.forwarded_by?.into())),
-        named("Message", |row, _| Some(row.message?.into())),
-        data("Filter", ColumnType::Text, ErrorRow::filter),
+        integer("responses", "Responses", IfRoom(1), |row: &Self, _| {
+            to_integer(row.responses)
+        })
+        .sorts_rows(),
+        timestamp("first", "First", Verbose(1), |row| Some(row.period.first)),
+        timestamp("last", "Last", Verbose(2), |row| Some(row.period.last)),
+        named("server", "Server", Verbose(3), |row, _| Some(row.key.server.into())),
+        client_address(JsonOnly),
+        named("forwarded_by", "Forwarded by", IfRoom(2), |row, _| {
+            Some(row.key.forwarded_by?.into())
+        }),
+        named("message", "Message", IfRoom(5), |row: &Self, _| {
+            Some(row.message?.into())
+        })
+        .open_ended(),
+        data("filter", "Filter", JsonOnly, ColumnType::Text, ErrorRow::filter),
     ];
 
     fn owner(&self, _: &State) -> Option<RowOwner> {

@@ -12,11 +12,11 @@ use kraft_protocol::util::Endpoint;
 use kraft_state::State;
 
 use super::counters::Period;
+use crate::columns::{integer, named, report_section, status, text, timestamp, word};
 use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, integer, named, report_section, status, text, timestamp,
-    to_integer, word, write_server_filter,
-};
+use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
+use crate::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::section::TableSection;
 
 /// A server, and how and why connections to it fail.
 #[derive(Clone, Debug)]
@@ -34,17 +34,20 @@ impl Row for FailureRow {
     const NAME: &'static str = "failed_connections";
     const TITLE: &'static str = "Failed connections";
     const COLUMNS: &'static [Column<FailureRow>] = &[
-        named("Address", |row, _| Some(row.server.into())),
-        status(),
+        named("address", "Address", Main(1), |row, _| Some(row.server.into())),
+        status(Main(2)),
         report_section(),
-        word("State", |row, _| Some(row.outcome.name())),
-        timestamp("First seen", |row| Some(row.period.first)),
-        timestamp("Last seen", |row| Some(row.period.last)),
-        integer("Attempts", |row, _| to_integer(row.attempts)),
-        text("Filter", |row, state, out| {
+        word("state", "State", Main(3), |row, _| Some(row.outcome.name())),
+        timestamp("first_seen", "First seen", IfRoom(1), |row| Some(row.period.first)),
+        timestamp("last_seen", "Last seen", IfRoom(2), |row| Some(row.period.last)),
+        integer("attempts", "Attempts", Main(4), |row: &Self, _| {
+            to_integer(row.attempts)
+        })
+        .sorts_rows(),
+        text("filter", "Filter", JsonOnly, |row, state, out| {
             write_server_filter(row.server, state, out);
         }),
-        text("Finding", |row, state, out| {
+        text("finding", "Finding", JsonOnly, |row, state, out| {
             row.headline.finding.write(&state.names, out);
             let frame = row.headline.origin.location.at.frame;
             let _ = write!(out.text, " ({}, frame {frame})", row.state);

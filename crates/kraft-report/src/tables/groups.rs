@@ -12,12 +12,12 @@ use super::offsets::partitions_of;
 use super::rebalances::selected_rebalances;
 use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, PLAIN_LIST, abbreviate, keys};
+use crate::columns::{cluster, data, integer, named, problem, report_section, status, text, word};
 use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, cluster, data, integer, named, problem, report_section,
-    status, text, to_integer, word, write_filter,
-};
+use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_filter};
 use crate::scope::Labels;
+use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 #[derive(Debug)]
@@ -43,33 +43,47 @@ impl Row for GroupRow {
     const NAME: &'static str = "groups";
     const TITLE: &'static str = "Groups";
     const COLUMNS: &'static [Column<GroupRow>] = &[
-        named("Group", |row, _| Some(row.group.into())),
-        status(),
+        named("group", "Group", Main(1), |row, _| Some(row.group.into())),
+        status(Main(3)),
         report_section(),
-        word("State", GroupRow::state_name),
+        word("state", "State", Main(4), GroupRow::state_name),
         problem(),
-        word("Protocol", |row, state| row.group(state)?.protocol),
-        named("Assignor", |row, state| Some(row.group(state)?.assignor?.into())),
-        integer("Generation", |row, state| state.groups.rebalances.generation(row.group)),
-        integer("Members seen", |row, state| to_integer(row.membership(state)?.members)),
-        data("Clients", PLAIN_LIST, GroupRow::clients),
-        integer("Rebalances", |row, _| row.rebalances),
-        integer("Lag", |row, state| state.lag_of(row.group)),
-        integer("Lag known in", |row, _| {
+        word("protocol", "Protocol", IfRoom(5), |row, state| {
+            row.group(state)?.protocol
+        }),
+        named("assignor", "Assignor", IfRoom(6), |row, state| {
+            Some(row.group(state)?.assignor?.into())
+        }),
+        integer("generation", "Generation", Verbose(1), |row, state| {
+            state.groups.rebalances.generation(row.group)
+        }),
+        integer("members", "Members seen", IfRoom(3), |row, state| {
+            to_integer(row.membership(state)?.members)
+        }),
+        data("clients", "Clients", JsonOnly, PLAIN_LIST, GroupRow::clients),
+        integer("rebalances", "Rebalances", IfRoom(4), |row, _| row.rebalances),
+        integer("lag", "Lag", Main(5), |row: &Self, state| state.lag_of(row.group)).sorts_rows(),
+        integer("lag_partitions", "Lag known in", IfRoom(1), |row, _| {
             if row.partitions.is_none() && row.lags.is_empty() {
                 return None;
             }
             row.lags.len().try_into().ok()
         }),
-        integer("Partitions", |row, _| row.partitions),
-        data("Lag by partition", ColumnType::List(format_lags), GroupRow::lags),
-        named("Coordinator", |row, state| {
+        integer("partitions", "Partitions", IfRoom(2), |row, _| row.partitions),
+        data(
+            "lag_by_partition",
+            "Lag by partition",
+            JsonOnly,
+            ColumnType::List(format_lags),
+            GroupRow::lags,
+        ),
+        named("coordinator", "Coordinator", Verbose(2), |row, state| {
             Some(row.with_known_members(state)?.coordinator()?.into())
         }),
-        text("Filter", |row, state, out| {
+        text("filter", "Filter", JsonOnly, |row, state, out| {
             write_filter("kraft.group", row.group, state, out);
         }),
-        cluster(),
+        cluster(Main(2)),
     ];
 
     fn owner(&self, _: &State) -> Option<RowOwner> {

@@ -13,11 +13,11 @@ use kraft_state::{BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTi
 
 use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, abbreviate, keys};
-use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, client, client_address, data, duration, integer, named, text,
-    to_integer, word,
-};
+use crate::columns::{client, client_address, data, duration, integer, named, text, word};
+use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
+use crate::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 /// The length of the list of the slowest requests.
@@ -51,30 +51,59 @@ impl Row for BreakdownRow {
     const NAME: &'static str = "latency";
     const TITLE: &'static str = "Latency breakdown";
     const COLUMNS: &'static [Column<BreakdownRow>] = &[
-        client("Client"),
-        named("Broker", |row, _| Some(row.key.server.into())),
-        word("Role", |row, _| Some(role_name(row.key.role))),
-        integer("Requests", |row, _| to_integer(row.stats.requests)),
-        duration("RTT", |row| row.round_trip),
-        duration("Queue time", |row| row.stats.mean(row.stats.queue)),
-        duration("Service time", |row| row.stats.mean(row.stats.service)),
-        duration("Total time", |row| Some(row.phases.total())),
-        integer("Client %", |row, _| row.percent("client")),
-        integer("Network %", |row, _| row.percent("network")),
-        integer("Transfer %", |row, _| row.percent("transfer")),
-        integer("Retransmit %", |row, _| row.percent("retransmit")),
-        integer("Broker %", |row, _| row.percent("broker")),
-        integer("Replication %", |row, _| row.percent("replication")),
-        integer("Rebalance %", |row, _| row.percent("rebalance")),
-        integer("Long poll %", |row, _| row.percent("long poll")),
-        integer("Throttle %", |row, _| row.percent("throttle")),
-        integer("Idle %", |row, _| row.percent("idle")),
-        integer("Not captured %", |row, _| row.percent("not captured")),
-        data("Main phases", ColumnType::List(format_phases), |row, _| {
-            row.main_phases()
+        client(Main(1)),
+        named("broker", "Broker", Main(2), |row, _| Some(row.key.server.into())),
+        word("role", "Role", Main(3), |row, _| Some(role_name(row.key.role))),
+        integer("requests", "Requests", Main(4), |row: &Self, _| {
+            to_integer(row.stats.requests)
+        })
+        .sorts_rows(),
+        duration("rtt", "RTT", IfRoom(3), |row| row.round_trip),
+        duration("queue_time", "Queue time", IfRoom(2), |row| {
+            row.stats.mean(row.stats.queue)
         }),
-        integer("Records/request", |row, _| row.records_per_request()),
-        client_address(),
+        duration("service_time", "Service time", IfRoom(1), |row| {
+            row.stats.mean(row.stats.service)
+        }),
+        duration("total_time", "Total time", JsonOnly, |row| Some(row.phases.total())),
+        integer("client_percent", "Client %", JsonOnly, |row, _| row.percent("client")),
+        integer("network_percent", "Network %", JsonOnly, |row, _| {
+            row.percent("network")
+        }),
+        integer("transfer_percent", "Transfer %", JsonOnly, |row, _| {
+            row.percent("transfer")
+        }),
+        integer("retransmit_percent", "Retransmit %", JsonOnly, |row, _| {
+            row.percent("retransmit")
+        }),
+        integer("broker_percent", "Broker %", JsonOnly, |row, _| row.percent("broker")),
+        integer("replication_percent", "Replication %", JsonOnly, |row, _| {
+            row.percent("replication")
+        }),
+        integer("rebalance_percent", "Rebalance %", JsonOnly, |row, _| {
+            row.percent("rebalance")
+        }),
+        integer("long_poll_percent", "Long poll %", JsonOnly, |row, _| {
+            row.percent("long poll")
+        }),
+        integer("throttle_percent", "Throttle %", JsonOnly, |row, _| {
+            row.percent("throttle")
+        }),
+        integer("idle_percent", "Idle %", JsonOnly, |row, _| row.percent("idle")),
+        integer("not_captured_percent", "Not captured %", JsonOnly, |row, _| {
+            row.percent("not captured")
+        }),
+        data(
+            "main_phases",
+            "Main phases",
+            Main(5),
+            ColumnType::List(format_phases),
+            |row, _| row.main_phases(),
+        ),
+        integer("records_per_request", "Records/request", JsonOnly, |row, _| {
+            row.records_per_request()
+        }),
+        client_address(JsonOnly),
     ];
 
     fn labels(&self, _: &State) -> Labels {
@@ -148,14 +177,16 @@ impl Row for ApiRow {
     const NAME: &'static str = "latency_by_api";
     const TITLE: &'static str = "Request latency by API, excluding long polls";
     const COLUMNS: &'static [Column<ApiRow>] = &[
-        word("API", |row, _| Some(row.api.name)),
-        word("Role", |row, _| {
+        word("api", "API", Main(1), |row, _| Some(row.api.name)),
+        word("role", "Role", IfRoom(1), |row, _| {
             row.is_replication.then_some(role_name(ConnectionRole::Cluster))
         }),
-        integer("Requests", |row, _| to_integer(row.histogram.len())),
-        duration("p50", |row| Some(row.quantile(0.5))),
-        duration("p99", |row| Some(row.quantile(0.99))),
-        duration("Max", |row| Some(row.max)),
+        integer("requests", "Requests", IfRoom(2), |row, _| {
+            to_integer(row.histogram.len())
+        }),
+        duration("p50", "p50", IfRoom(3), |row| Some(row.quantile(0.5))),
+        duration("p99", "p99", IfRoom(4), |row: &Self| Some(row.quantile(0.99))).sorts_rows(),
+        duration("max", "Max", IfRoom(5), |row| Some(row.max)),
     ];
 }
 
@@ -182,15 +213,19 @@ impl Row for SlowRequestRow {
     const NAME: &'static str = "slowest_requests";
     const TITLE: &'static str = "Slowest requests";
     const COLUMNS: &'static [Column<SlowRequestRow>] = &[
-        client("Client"),
-        named("Broker", |row, _| Some(row.server.into())),
-        word("API", |row, _| Some(row.api.name)),
-        duration("Latency", |row| Some(row.latency)),
-        duration("Queue time", |row| Some(row.queue_and_service?.0)),
-        duration("Service time", |row| Some(row.queue_and_service?.1)),
-        client_address(),
-        integer("Frame", |row, _| to_integer(row.frame)),
-        text("Filter", |row, _, out| {
+        client(Main(1)),
+        named("broker", "Broker", IfRoom(2), |row, _| Some(row.server.into())),
+        word("api", "API", Main(2), |row, _| Some(row.api.name)),
+        duration("latency", "Latency", Main(3), |row: &Self| Some(row.latency)).sorts_rows(),
+        duration("queue_time", "Queue time", IfRoom(3), |row| {
+            Some(row.queue_and_service?.0)
+        }),
+        duration("service_time", "Service time", IfRoom(4), |row| {
+            Some(row.queue_and_service?.1)
+        }),
+        client_address(JsonOnly),
+        integer("frame", "Frame", IfRoom(1), |row, _| to_integer(row.frame)),
+        text("filter", "Filter", JsonOnly, |row, _, out| {
             let _ = write!(out.text, "frame.number == {0} or kraft.response_in == {0}", row.frame);
         }),
     ];

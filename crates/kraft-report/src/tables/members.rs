@@ -6,12 +6,12 @@ use kraft_state::{GroupMember, State};
 use super::rebalances::{format_partitions, partitions_cell};
 use super::table::Table;
 use crate::cell::{Cell, ColumnType, PLAIN_LIST};
+use crate::columns::{client, client_address, cluster, data, duration, named, report_section, status, timestamp, word};
 use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, client, client_address, cluster, data, duration, named,
-    report_section, status, timestamp, word,
-};
+use crate::rows::{Column, CountedRows, Row, TableContext};
 use crate::scope::Labels;
+use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 /// A member of a group.
@@ -24,30 +24,45 @@ impl Row for MemberRow {
     const NAME: &'static str = "members";
     const TITLE: &'static str = "Group members";
     const COLUMNS: &'static [Column<MemberRow>] = &[
-        named("Group", |row, _| Some(row.group.into())),
-        client("Client"),
-        status(),
+        named("group", "Group", Main(1), |row, _| Some(row.group.into())),
+        client(Main(3)),
+        status(Main(4)),
         report_section(),
-        client_address(),
-        word("State", MemberRow::state),
-        named("Instance id", |row, _| Some(row.member.instance_id?.into())),
-        timestamp("First", |row| Some(row.member.began)),
-        timestamp("Last", |row| Some(row.member.last_request.time)),
-        duration("Session timeout", |row| row.member.timeouts.session),
-        duration("Rebalance timeout", |row| row.member.timeouts.max_poll_interval),
-        data("Subscription", PLAIN_LIST, |row, context| {
-            match &row.member.subscription {
+        client_address(Verbose(5)),
+        word("state", "State", IfRoom(1), MemberRow::state),
+        named("instance_id", "Instance id", Verbose(4), |row, _| {
+            Some(row.member.instance_id?.into())
+        }),
+        timestamp("first", "First", JsonOnly, |row| Some(row.member.began)),
+        timestamp("last", "Last", IfRoom(2), |row| Some(row.member.last_request.time)),
+        duration("session_timeout", "Session timeout", Verbose(2), |row| {
+            row.member.timeouts.session
+        }),
+        duration("rebalance_timeout", "Rebalance timeout", Verbose(3), |row| {
+            row.member.timeouts.max_poll_interval
+        }),
+        data(
+            "subscription",
+            "Subscription",
+            Verbose(1),
+            PLAIN_LIST,
+            |row, context| match &row.member.subscription {
                 Some(topics) => topics.iter().map(|topic| context.name_cell(*topic)).collect(),
                 None => Cell::Unknown,
-            }
-        }),
-        data("Assignment", ColumnType::List(format_partitions), |row, context| {
-            partitions_cell(row.member.partitions.as_deref(), context)
-        }),
-        data("Filter", ColumnType::Text, |row, context| {
+            },
+        ),
+        data(
+            "assignment",
+            "Assignment",
+            IfRoom(3),
+            ColumnType::List(format_partitions),
+            |row: &Self, context| partitions_cell(row.member.partitions.as_deref(), context),
+        )
+        .open_ended(),
+        data("filter", "Filter", JsonOnly, ColumnType::Text, |row, context| {
             context.client_filter(row.member.client).into()
         }),
-        cluster(),
+        cluster(Main(2)),
     ];
 
     fn owner(&self, _: &State) -> Option<RowOwner> {

@@ -24,7 +24,8 @@ mod topics;
 use kraft_analysis::Analysis;
 use kraft_diagnosis::Diagnosis;
 
-use super::rows::{TableContext, TableSection};
+use super::rows::TableContext;
+use super::section::TableSection;
 use super::selection::Selection;
 
 /// A constructor for each table, in the order of the overview.
@@ -73,4 +74,35 @@ pub(crate) fn layouts() -> Vec<Layout> {
 
 fn new<T: table::Table + Default + 'static>() -> Box<dyn table::Table> {
     Box::<T>::default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::section::Shown;
+
+    #[test]
+    fn the_columns_of_a_section_do_not_contradict_each_other() {
+        for section in layouts().into_iter().map(|layout| layout.section) {
+            for (index, column) in section.columns.iter().enumerate() {
+                let name = format!("{}.{}", section.name, column.key);
+                for earlier in &section.columns[..index] {
+                    assert_ne!(column.key, earlier.key, "{name} is declared twice");
+                    assert_ne!(column.heading, earlier.heading, "{name} repeats a heading");
+                    let has_own_position = column.shown == Shown::JsonOnly || column.shown != earlier.shown;
+                    assert!(has_own_position, "{name} has the position of {}", earlier.key);
+                    assert!(
+                        !(column.sorts_rows && earlier.sorts_rows),
+                        "{name} is a second sort column"
+                    );
+                }
+                if let Some(key) = column.only_with {
+                    assert!(
+                        section.columns.iter().any(|other| other.key == key),
+                        "{name} needs {key}"
+                    );
+                }
+            }
+        }
+    }
 }

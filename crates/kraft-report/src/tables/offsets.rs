@@ -7,12 +7,12 @@ use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{ConsumerGroup, CurrentOffsets, State};
 
 use super::table::Table;
+use crate::columns::{client_address, cluster, integer, named, report_section, status, text, timestamp};
 use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, CountedRows, MAX_ROWS, Row, TableContext, TableSection, client, client_address, cluster, integer, named,
-    report_section, status, text, timestamp, write_filter,
-};
+use crate::rows::{Column, CountedRows, MAX_ROWS, Row, TableContext, write_filter};
 use crate::scope::Labels;
+use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 /// A group in a partition.
@@ -30,22 +30,24 @@ impl Row for OffsetRow {
     const NAME: &'static str = "offsets";
     const TITLE: &'static str = "Group offsets";
     const COLUMNS: &'static [Column<OffsetRow>] = &[
-        named("Group", |row, _| Some(row.group.into())),
-        status(),
+        named("group", "Group", Main(1), |row, _| Some(row.group.into())),
+        status(Main(3)),
         report_section(),
-        named("Partition", |row, _| Some(row.target.into())),
-        client("Owner"),
-        client_address(),
-        integer("Committed", |row, _| row.offsets.committed),
-        timestamp("Last advance", |row| row.offsets.advanced_at),
-        integer("Position", |row, _| row.offsets.position),
-        integer("Log end", |row, _| row.offsets.log_end),
-        integer("Lag", |row, _| row.offsets.lag()),
-        timestamp("Last fetch", |row| row.offsets.fetched_at),
-        text("Filter", |row, state, out| {
+        named("partition", "Partition", Main(4), |row, _| Some(row.target.into())),
+        named("owner", "Owner", IfRoom(4), |row: &Self, _| Some(row.owner?.into())).with_client_ids(),
+        client_address(JsonOnly),
+        integer("committed", "Committed", IfRoom(1), |row, _| row.offsets.committed),
+        timestamp("last_advance", "Last advance", Verbose(1), |row| {
+            row.offsets.advanced_at
+        }),
+        integer("position", "Position", IfRoom(3), |row, _| row.offsets.position),
+        integer("log_end", "Log end", IfRoom(2), |row, _| row.offsets.log_end),
+        integer("lag", "Lag", Main(5), |row: &Self, _| row.offsets.lag()).sorts_rows(),
+        timestamp("last_fetch", "Last fetch", IfRoom(5), |row| row.offsets.fetched_at),
+        text("filter", "Filter", JsonOnly, |row, state, out| {
             write_filter("kraft.group", row.group, state, out);
         }),
-        cluster(),
+        cluster(Main(2)),
     ];
 
     fn owner(&self, _: &State) -> Option<RowOwner> {

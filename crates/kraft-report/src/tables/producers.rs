@@ -10,12 +10,14 @@ use super::clients::{write_acks, write_codecs};
 use super::counters::{Durations, TopicCounters, TopicsByClient, sum_of};
 use super::table::Table;
 use crate::cell::ColumnType;
-use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, client, client_address, cluster, data, duration, integer,
-    named, observed, report_section, status, text, timestamp, to_integer,
+use crate::columns::{
+    client, client_address, cluster, data, duration, integer, named, observed, report_section, status, text, timestamp,
 };
+use crate::row_entries::RowOwner;
+use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
+use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 /// The counters of the requests of a producer that carry one topic.
@@ -71,35 +73,43 @@ impl Row for ProducerRow {
     const NAME: &'static str = "producers";
     const TITLE: &'static str = "Producers";
     const COLUMNS: &'static [Column<ProducerRow>] = &[
-        client("Client"),
-        status(),
+        client(Main(1)),
+        status(Main(2)),
         report_section(),
-        client_address(),
-        named("Topic", |row, _| Some(row.topic.into())),
-        integer("Partitions", |row, _| to_integer(row.partitions?)),
-        observed("Sent", |row| to_integer(row.sent.records)),
-        observed("Acked", |row| row.outcomes.acknowledged),
-        observed("Got error", |row| row.outcomes.failed),
-        integer("Bytes", |row, _| to_integer(row.sent.bytes)),
-        integer("Records/request", |row, _| row.sent.records_per_message()),
-        text("Compression", |row, _, out| write_codecs(row.producer.codecs, out)),
-        integer("Batch size", |row, _| {
+        client_address(Verbose(4)),
+        named("topic", "Topic", Main(3), |row, _| Some(row.topic.into())),
+        integer("partitions", "Partitions", JsonOnly, |row, _| {
+            to_integer(row.partitions?)
+        }),
+        observed("sent", "Sent", Main(5), |row: &Self| to_integer(row.sent.records)).sorts_rows(),
+        observed("acknowledged", "Acked", IfRoom(5), |row| row.outcomes.acknowledged),
+        observed("failed", "Got error", IfRoom(3), |row: &Self| row.outcomes.failed).rare(),
+        integer("bytes", "Bytes", Verbose(1), |row, _| to_integer(row.sent.bytes)),
+        integer("records_per_request", "Records/request", Verbose(2), |row, _| {
+            row.sent.records_per_message()
+        }),
+        text("compression", "Compression", IfRoom(1), |row, _, out| {
+            write_codecs(row.producer.codecs, out);
+        }),
+        integer("batch_size", "Batch size", IfRoom(2), |row, _| {
             to_integer(row.sent.bytes.checked_div(row.producer.batches)?)
         }),
-        text("Acks", |row, _, out| {
+        text("acks", "Acks", IfRoom(4), |row, _, out| {
             if let Some(acks) = row.producer.acks {
                 write_acks(acks, out);
             }
         }),
-        duration("Age at send", |row| row.producer.record_age.mean()),
-        duration("Latency", |row| row.producer.latency.mean()),
-        duration("Max latency", |row| row.producer.latency.max),
-        timestamp("First", |row| Some(row.sent.period?.first)),
-        timestamp("Last", |row| Some(row.sent.period?.last)),
-        data("Filter", ColumnType::Text, |row, context| {
+        duration("record_age", "Age at send", IfRoom(6), |row| {
+            row.producer.record_age.mean()
+        }),
+        duration("latency", "Latency", IfRoom(7), |row| row.producer.latency.mean()),
+        duration("max_latency", "Max latency", JsonOnly, |row| row.producer.latency.max),
+        timestamp("first", "First", JsonOnly, |row| Some(row.sent.period?.first)),
+        timestamp("last", "Last", Verbose(3), |row| Some(row.sent.period?.last)),
+        data("filter", "Filter", JsonOnly, ColumnType::Text, |row, context| {
             context.client_filter(row.client).into()
         }),
-        cluster(),
+        cluster(Main(4)),
     ];
 
     fn owner(&self, _: &State) -> Option<RowOwner> {
@@ -123,13 +133,13 @@ impl Row for ProducedPartitionRow {
     const NAME: &'static str = "produced";
     const TITLE: &'static str = "Produced records by partition";
     const COLUMNS: &'static [Column<ProducedPartitionRow>] = &[
-        client("Client"),
-        client_address(),
-        named("Partition", |row, _| Some(row.target.into())),
-        observed("Sent", |row| to_integer(row.sent)),
-        observed("Acked", |row| row.outcomes.acknowledged),
-        observed("Got error", |row| row.outcomes.failed),
-        cluster(),
+        client(Main(1)),
+        client_address(JsonOnly),
+        named("partition", "Partition", Main(2), |row, _| Some(row.target.into())),
+        observed("sent", "Sent", Main(4), |row: &Self| to_integer(row.sent)).sorts_rows(),
+        observed("acknowledged", "Acked", IfRoom(1), |row| row.outcomes.acknowledged),
+        observed("failed", "Got error", IfRoom(2), |row: &Self| row.outcomes.failed).rare(),
+        cluster(Main(3)),
     ];
 
     fn labels(&self, state: &State) -> Labels {

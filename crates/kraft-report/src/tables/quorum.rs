@@ -13,11 +13,11 @@ use kraft_state::{Change, ChangeId, ElectionRound, QuorumNode, QuorumNodeId, Quo
 
 use super::failures;
 use super::table::Table;
+use crate::columns::{integer, named, problem, report_section, status, text, timestamp, word};
 use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, integer, named, problem, report_section, status, text,
-    timestamp, to_integer, word, write_server_filter,
-};
+use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
+use crate::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 const CONTROLLER_ID_FIELD: &str = "kraft.controller_id";
@@ -57,26 +57,45 @@ impl Row for NodeRow {
     const NAME: &'static str = "quorum";
     const TITLE: &'static str = "Quorum nodes";
     const COLUMNS: &'static [Column<NodeRow>] = &[
-        integer("Node", |row, state| {
+        integer("node", "Node", Main(1), |row, state| {
             to_integer(state.cluster.quorum_nodes.get(row.id)?.node)
         }),
-        status(),
+        status(Main(3)),
         report_section(),
-        named("Address", |row, _| Some(row.address?.into())),
-        word("State", |row, state| Some(state.quorum_node_status(row.id).role.name())),
+        named("address", "Address", Main(4), |row, _| Some(row.address?.into())),
+        word("state", "State", Main(5), |row, state| {
+            Some(state.quorum_node_status(row.id).role.name())
+        }),
         problem(),
-        integer("Epoch", |row, state| {
+        integer("epoch", "Epoch", IfRoom(1), |row, state| {
             to_integer(state.quorum_node_status(row.id).epoch?)
         }),
-        integer("Log end", |row, state| state.quorum_node_status(row.id).log_end_offset),
-        integer("Lag", |row, state| state.quorum_node_status(row.id).lag),
-        timestamp("Last seen", |row| Some(row.last_seen.time)),
-        text("Filter", NodeRow::write_filter),
-        integer("Votes requested", |row, _| to_integer(row.votes.requested)),
-        integer("Votes granted", |row, _| to_integer(row.votes.granted)),
-        integer("Pre-votes requested", |row, _| to_integer(row.pre_votes.requested)),
-        integer("Pre-votes granted", |row, _| to_integer(row.pre_votes.granted)),
-        named("Cluster", |row, state| cluster_of(row.id, state)),
+        integer("log_end", "Log end", IfRoom(2), |row: &Self, state| {
+            state.quorum_node_status(row.id).log_end_offset
+        })
+        .sorts_rows(),
+        integer("lag", "Lag", IfRoom(3), |row, state| {
+            state.quorum_node_status(row.id).lag
+        }),
+        timestamp("last_seen", "Last seen", IfRoom(5), |row| Some(row.last_seen.time)),
+        text("filter", "Filter", JsonOnly, NodeRow::write_filter),
+        integer("votes_requested", "Votes requested", IfRoom(4), |row: &Self, _| {
+            to_integer(row.votes.requested)
+        })
+        .rare(),
+        integer("votes_granted", "Votes granted", JsonOnly, |row, _| {
+            to_integer(row.votes.granted)
+        }),
+        integer("pre_votes_requested", "Pre-votes requested", JsonOnly, |row, _| {
+            to_integer(row.pre_votes.requested)
+        }),
+        integer("pre_votes_granted", "Pre-votes granted", JsonOnly, |row, _| {
+            to_integer(row.pre_votes.granted)
+        }),
+        named("cluster", "Cluster", Main(2), |row: &Self, state| {
+            cluster_of(row.id, state)
+        })
+        .optional(),
     ];
 
     fn owner(&self, state: &State) -> Option<RowOwner> {
@@ -184,15 +203,18 @@ impl Row for LeaderRow {
     const NAME: &'static str = "leaders";
     const TITLE: &'static str = "Leaders by epoch";
     const COLUMNS: &'static [Column<LeaderRow>] = &[
-        integer("Node", |row, _| to_integer(row.node)),
-        word("State", |_, _| Some(QuorumRole::Leader.name())),
-        integer("Epoch", |row, _| to_integer(row.epoch)),
-        timestamp("First seen", |row| Some(row.at.time)),
-        timestamp("Last seen", |row| Some(row.last_seen)),
-        text("Filter", |row, _, out| {
+        integer("node", "Node", Main(2), |row, _| to_integer(row.node)),
+        word("state", "State", JsonOnly, |_, _| Some(QuorumRole::Leader.name())),
+        integer("epoch", "Epoch", Main(1), |row, _| to_integer(row.epoch)),
+        timestamp("first_seen", "First seen", IfRoom(1), |row| Some(row.at.time)),
+        timestamp("last_seen", "Last seen", IfRoom(2), |row| Some(row.last_seen)),
+        text("filter", "Filter", JsonOnly, |row, _, out| {
             let _ = write!(out.text, "frame.number == {}", row.at.frame);
         }),
-        named("Cluster", |row, state| cluster_of(row.reporter?, state)),
+        named("cluster", "Cluster", Main(3), |row: &Self, state| {
+            cluster_of(row.reporter?, state)
+        })
+        .optional(),
     ];
 }
 

@@ -10,11 +10,11 @@ use kraft_state::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, State, Tri
 
 use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, keys};
-use crate::rows::{
-    Column, MAX_ROWS, Row, TableContext, TableSection, cluster, data, duration, integer, named, text, timestamp,
-    write_filter,
-};
+use crate::columns::{cluster, data, duration, integer, named, text, timestamp};
+use crate::rows::{Column, MAX_ROWS, Row, TableContext, write_filter};
 use crate::scope::Labels;
+use crate::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 /// The length in bytes after which the text of an assignment leaves out the rest.
@@ -38,20 +38,23 @@ impl Row for RebalanceRow {
     const NAME: &'static str = "rebalances";
     const TITLE: &'static str = "Rebalances";
     const COLUMNS: &'static [Column<RebalanceRow>] = &[
-        named("Group", |row, _| Some(row.group.into())),
-        integer("Generation", |row, _| row.generation),
-        timestamp("Start", |row| Some(row.start)),
-        duration("Duration", |row| row.duration),
-        text("Trigger", RebalanceRow::write_trigger),
+        named("group", "Group", Main(1), |row, _| Some(row.group.into())),
+        integer("generation", "Generation", Main(3), |row, _| row.generation),
+        timestamp("start", "Start", Main(4), |row| Some(row.start)),
+        duration("duration", "Duration", IfRoom(1), |row| row.duration),
+        text("trigger", "Trigger", IfRoom(2), RebalanceRow::write_trigger),
         data(
+            "assignment",
             "Assignment",
+            IfRoom(3),
             ColumnType::List(format_assignment),
             RebalanceRow::assignment,
-        ),
-        text("Filter", |row, state, out| {
+        )
+        .open_ended(),
+        text("filter", "Filter", JsonOnly, |row, state, out| {
             write_filter("kraft.group", row.group, state, out);
         }),
-        cluster(),
+        cluster(Main(2)),
     ];
 
     fn labels(&self, _: &State) -> Labels {

@@ -8,12 +8,12 @@ use kraft_state::facts::TopicPartition;
 use kraft_state::{NodeId, ReaderAccount, ReaderId, State};
 
 use super::table::Table;
+use crate::columns::{integer, named, problem, report_section, status, text, timestamp};
 use crate::filter;
 use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, Row, TableContext, TableSection, integer, named, problem, report_section, status, text, timestamp,
-    to_integer,
-};
+use crate::rows::{Column, Row, TableContext, to_integer};
+use crate::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 /// How far a reader has got in a partition.
@@ -77,17 +77,23 @@ impl Row for FollowerRow {
     const NAME: &'static str = "replication";
     const TITLE: &'static str = "Replication";
     const COLUMNS: &'static [Column<FollowerRow>] = &[
-        integer("Follower", |row, _| to_integer(row.follower.id)),
-        status(),
+        integer("follower", "Follower", Main(1), |row, _| to_integer(row.follower.id)),
+        status(Main(2)),
         report_section(),
-        named("Leader", |row, _| Some(row.position.server.into())),
-        named("Furthest behind", |row, _| Some(row.target.into())),
-        integer("Position", |row, _| row.position.next_offset),
-        integer("High watermark", |row, _| row.position.end_offset),
-        integer("Lag", |row, _| to_integer(row.position.lag?)),
-        timestamp("Last fetch", |row| Some(row.position.fetched_at)),
+        named("leader", "Leader", Main(3), |row, _| Some(row.position.server.into())),
+        named("furthest_behind", "Furthest behind", IfRoom(1), |row, _| {
+            Some(row.target.into())
+        }),
+        integer("position", "Position", JsonOnly, |row, _| row.position.next_offset),
+        integer("high_watermark", "High watermark", JsonOnly, |row, _| {
+            row.position.end_offset
+        }),
+        integer("lag", "Lag", Main(4), |row: &Self, _| to_integer(row.position.lag?)).sorts_rows(),
+        timestamp("last_fetch", "Last fetch", IfRoom(2), |row| {
+            Some(row.position.fetched_at)
+        }),
         problem(),
-        text("Filter", |row, _, out| {
+        text("filter", "Filter", JsonOnly, |row, _, out| {
             out.text += &filter::of_replica(row.follower.id);
         }),
     ];

@@ -9,11 +9,11 @@ use kraft_state::State;
 use super::counters::Durations;
 use super::failures;
 use super::table::Table;
+use crate::columns::{duration, integer, named, problem, report_section, status, text, timestamp};
 use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, duration, integer, named, problem, report_section, status,
-    text, timestamp, to_integer, write_server_filter,
-};
+use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
+use crate::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 /// The maximum number of rows.
@@ -37,25 +37,33 @@ impl Row for ServerRow {
     const NAME: &'static str = "servers";
     const TITLE: &'static str = "Servers";
     const COLUMNS: &'static [Column<ServerRow>] = &[
-        named("Address", |row, _| Some(row.address.into())),
-        status(),
+        named("address", "Address", Main(1), |row, _| Some(row.address.into())),
+        status(Main(2)),
         report_section(),
-        text("Role", |row, state, out| {
+        text("role", "Role", IfRoom(1), |row, state, out| {
             if state.endpoints.servers.get(row.address).is_controller {
                 out.text.push_str("controller");
             } else if row.advertised_by.is_some() {
                 out.text.push_str("broker");
             }
         }),
-        integer("Advertised by", |row, _| to_integer(row.advertised_by?)),
-        integer("Requests", |row, _| to_integer(row.requests).filter(|count| *count > 0)),
-        integer("Errors", |row, _| row.last_response_at.and(to_integer(row.errors))),
-        duration("RTT", |row| row.round_trip),
-        duration("Latency", |row| row.latency.mean()),
-        duration("Max latency", |row| row.latency.max),
-        timestamp("Last response", |row| row.last_response_at),
+        integer("advertised_by", "Advertised by", IfRoom(2), |row, _| {
+            to_integer(row.advertised_by?)
+        }),
+        integer("requests", "Requests", IfRoom(3), |row: &Self, _| {
+            to_integer(row.requests).filter(|count| *count > 0)
+        })
+        .sorts_rows(),
+        integer("errors", "Errors", IfRoom(4), |row: &Self, _| {
+            row.last_response_at.and(to_integer(row.errors))
+        })
+        .rare(),
+        duration("rtt", "RTT", IfRoom(5), |row| row.round_trip),
+        duration("latency", "Latency", IfRoom(6), |row| row.latency.mean()),
+        duration("max_latency", "Max latency", IfRoom(7), |row| row.latency.max),
+        timestamp("last_response", "Last response", IfRoom(8), |row| row.last_response_at),
         problem(),
-        text("Filter", |row, state, out| {
+        text("filter", "Filter", JsonOnly, |row, state, out| {
             write_server_filter(row.address, state, out);
         }),
     ];

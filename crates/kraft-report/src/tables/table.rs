@@ -2,7 +2,8 @@
 
 use kraft_state::State;
 
-use crate::rows::{TableContext, TableSection};
+use crate::rows::TableContext;
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 /// A statistics table. It counts the messages that pass a filter, and shows the state at the end of the capture. A

@@ -10,18 +10,22 @@ use kraft_state::thresholds::METADATA_AGE;
 use super::counters::Durations;
 use super::table::Table;
 use crate::cell::{Cell, ColumnType, PLAIN_LIST};
-use crate::row_entries::RowOwner;
-use crate::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, cluster, data, duration, integer, named, observed, problem,
-    report_section, status, text, timestamp, to_integer, write_filter,
+use crate::columns::{
+    cluster, data, duration, integer, named, observed, problem, report_section, status, text, timestamp,
 };
+use crate::row_entries::RowOwner;
+use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_filter};
 use crate::scope::Labels;
+use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::section::TableSection;
 use crate::selection::TappedPdu;
 
 /// The maximum number of producers and consumers that all topics together list.
 const MAX_LISTED_CLIENTS: usize = 100_000;
 /// The maximum number of batches that wait for a consumer. Many are never consumed during the capture.
 const MAX_UNCONSUMED_BATCHES: usize = 100_000;
+
+const UNDER_REPLICATED: &str = "under_replicated";
 
 /// The producers or the consumers of a topic, and their traffic.
 #[derive(Debug, Default)]
@@ -94,47 +98,95 @@ impl Row for TopicRow {
     const NAME: &'static str = "topics";
     const TITLE: &'static str = "Topics";
     const COLUMNS: &'static [Column<TopicRow>] = &[
-        named("Topic", |row, _| Some(row.topic.into())),
-        status(),
+        named("topic", "Topic", Main(1), |row, _| Some(row.topic.into())),
+        status(Main(3)),
         report_section(),
-        data("Producers", PLAIN_LIST, |row, context| row.produced.clients(context)),
-        observed("Records produced", TopicRow::produced_count),
-        observed("Bytes in", |row| Some(row.produced.bytes)),
-        data("Consumers", PLAIN_LIST, |row, context| row.consumed.clients(context)),
-        observed("Records consumed", |row| Some(row.records_consumed)),
-        observed("Bytes consumed", |row| Some(row.consumed.bytes)),
-        integer("Errors", |row, _| to_integer(row.errors)),
-        data("Produced/s", ColumnType::Decimal, |row, context| {
-            row.produced.rate(row.produced_count(), context)
+        data("producers", "Producers", Verbose(6), PLAIN_LIST, |row, context| {
+            row.produced.clients(context)
         }),
-        data("Bytes in/s", ColumnType::Decimal, |row, context| {
-            row.produced.rate(Some(row.produced.bytes), context)
+        observed(
+            "records_produced",
+            "Records produced",
+            IfRoom(1),
+            TopicRow::produced_count,
+        ),
+        observed("bytes_produced", "Bytes in", Main(4), |row: &Self| {
+            Some(row.produced.bytes)
+        })
+        .sorts_rows(),
+        data("consumers", "Consumers", Verbose(7), PLAIN_LIST, |row, context| {
+            row.consumed.clients(context)
         }),
-        data("Consumed/s", ColumnType::Decimal, |row, context| {
-            row.consumed.rate(Some(row.records_consumed), context)
+        observed("records_consumed", "Records consumed", IfRoom(2), |row| {
+            Some(row.records_consumed)
         }),
-        data("Bytes consumed/s", ColumnType::Decimal, |row, context| {
-            row.consumed.rate(Some(row.consumed.bytes), context)
+        observed("bytes_consumed", "Bytes consumed", Verbose(2), |row| {
+            Some(row.consumed.bytes)
         }),
-        duration("Produce to fetch", |row| row.latency.mean()),
-        duration("Max produce to fetch", |row| row.latency.max),
-        integer("Partitions", |row, _| Some(row.layout()?.partitions.into())),
-        integer("Replicas", |row, _| Some(row.layout()?.replicas.into())),
-        data("Leaders", PLAIN_LIST, |row, _| {
+        integer("errors", "Errors", IfRoom(3), |row: &Self, _| to_integer(row.errors)).rare(),
+        data(
+            "produced_per_second",
+            "Produced/s",
+            Verbose(1),
+            ColumnType::Decimal,
+            |row, context| row.produced.rate(row.produced_count(), context),
+        ),
+        data(
+            "bytes_produced_per_second",
+            "Bytes in/s",
+            JsonOnly,
+            ColumnType::Decimal,
+            |row, context| row.produced.rate(Some(row.produced.bytes), context),
+        ),
+        data(
+            "consumed_per_second",
+            "Consumed/s",
+            JsonOnly,
+            ColumnType::Decimal,
+            |row, context| row.consumed.rate(Some(row.records_consumed), context),
+        ),
+        data(
+            "bytes_consumed_per_second",
+            "Bytes consumed/s",
+            JsonOnly,
+            ColumnType::Decimal,
+            |row, context| row.consumed.rate(Some(row.consumed.bytes), context),
+        ),
+        duration("end_to_end_latency", "Produce to fetch", Verbose(3), |row| {
+            row.latency.mean()
+        }),
+        duration("max_end_to_end_latency", "Max produce to fetch", Verbose(4), |row| {
+            row.latency.max
+        }),
+        integer("partitions", "Partitions", IfRoom(7), |row, _| {
+            Some(row.layout()?.partitions.into())
+        }),
+        integer("replicas", "Replicas", IfRoom(8), |row, _| {
+            Some(row.layout()?.replicas.into())
+        }),
+        data("leaders", "Leaders", Verbose(5), PLAIN_LIST, |row, _| {
             let Some(leaders) = row.layout().and_then(|layout| layout.leaders.as_ref()) else {
                 return Cell::Unknown;
             };
             leaders.iter().map(|id| Cell::Number((*id).into())).collect()
         }),
-        integer("Offline", |row, state| {
+        integer("offline", "Offline", IfRoom(4), |row: &Self, state| {
             let (layout, seen_at) = row.layout.as_deref()?;
             (state.now - *seen_at <= METADATA_AGE).then_some(layout.offline.into())
-        }),
-        integer("Under-replicated", |row, _| Some(row.layout()?.under_replicated.into())),
-        timestamp("Last metadata", |row| row.layout.as_deref().map(|(_, time)| *time)),
+        })
+        .rare(),
+        integer(UNDER_REPLICATED, "Under-replicated", IfRoom(6), |row: &Self, _| {
+            Some(row.layout()?.under_replicated.into())
+        })
+        .rare(),
+        // This time says how old the column after it in the text is.
+        timestamp("last_metadata", "Last metadata", IfRoom(5), |row: &Self| {
+            row.layout.as_deref().map(|(_, time)| *time)
+        })
+        .only_with(UNDER_REPLICATED),
         problem(),
-        text("Filter", TopicRow::write_filter),
-        cluster(),
+        text("filter", "Filter", JsonOnly, TopicRow::write_filter),
+        cluster(Main(2)),
     ];
 
     fn owner(&self, _: &State) -> Option<RowOwner> {

@@ -6,9 +6,9 @@ use kraft_protocol::util::text::truncate_utf8;
 
 use super::lines::{FAINT, Lines, NORMAL, sanitize, width_of};
 use crate::cell::{Cell, Cells, ColumnType};
-use crate::excerpt::{Excerpt, shown_cells};
+use crate::excerpt::shown_cells;
 use crate::overview::status_of;
-use crate::rows::{STATUS_COLUMN, TableSection};
+use crate::section::{ColumnInfo, Shown, TableSection};
 
 /// The width of tables in a pipe.
 pub(super) const TABLE_WIDTH: usize = 120;
@@ -24,29 +24,12 @@ const COLUMN_GAP: &str = "  ";
 const ELLIPSIS: &str = "...";
 const UNKNOWN: &str = "-";
 
-/// The columns of many words, which take the rest of the line.
-const OPEN_ENDED: [&str; 2] = ["Assignment", "Message"];
-
-/// The room that such a column needs.
+/// The room that an open-ended column needs.
 const MIN_OPEN_WIDTH: usize = 20;
-
-/// The columns that count rare events. They are left out if they are 0 or "no" in all rows.
-const RARE: [&str; 9] = [
-    "Transactional",
-    "Errors",
-    "Got error",
-    "Delivered again",
-    "Skipped",
-    "Aborted",
-    "Offline",
-    "Under-replicated",
-    "Votes requested",
-];
 
 /// The texts of one column.
 pub(crate) struct TextColumn {
-    pub(crate) name: &'static str,
-    pub(crate) is_text: bool,
+    pub(crate) info: ColumnInfo,
     width: usize,
     /// The heading, and then the cell of each row.
     pub(crate) texts: Vec<String>,
@@ -61,7 +44,7 @@ pub(crate) struct TextTable<'a> {
 }
 
 impl<'a> TextTable<'a> {
-    /// Fits the [`Excerpt`] of `rows` into `width` columns, or has all of it without a width.
+    /// Fits the [shown columns](TableSection::shown_columns) of `rows` into `width`, or has all of them without a width.
     /// `all_rows` shows which client ids need their address.
     pub(crate) fn new(
         section: &TableSection,
@@ -69,32 +52,31 @@ impl<'a> TextTable<'a> {
         all_rows: &[Cells],
         width: Option<usize>,
     ) -> TextTable<'a> {
-        let excerpt = Excerpt::of(section.name);
         let mut table = TextTable {
             rows,
             columns: Vec::new(),
             dropped: Vec::new(),
         };
         let mut room = width.unwrap_or(usize::MAX);
-        for name in excerpt.columns() {
-            let mut column = TextColumn::new(name, section, rows, all_rows);
-            let is_main = excerpt.main.contains(&name);
-            if column.is_empty() && (!is_main || [STATUS_COLUMN, "Cluster"].contains(&name)) {
+        for info in section.shown_columns() {
+            let mut column = TextColumn::new(info, rows, all_rows);
+            let is_main = matches!(info.shown, Shown::Main(_));
+            if column.is_empty() && (!is_main || info.is_optional) {
                 continue;
             }
-            // This time says how old the next column is, which therefore is never shown without it.
-            if name == "Last metadata" && TextColumn::new("Under-replicated", section, rows, all_rows).is_empty() {
+            let needed = section.columns.iter().find(|other| Some(other.key) == info.only_with);
+            if needed.is_some_and(|needed| TextColumn::new(*needed, rows, all_rows).is_empty()) {
                 continue;
             }
-            let is_shortened = OPEN_ENDED.contains(&name) && column.shorten_to(room.max(MIN_OPEN_WIDTH));
-            let is_wanted = width.is_none() || !excerpt.verbose.contains(&name);
+            let is_shortened = info.is_open_ended && column.shorten_to(room.max(MIN_OPEN_WIDTH));
+            let is_wanted = width.is_none() || !matches!(info.shown, Shown::Verbose(_));
             let is_shown = is_main || (is_wanted && table.dropped.is_empty() && column.width <= room);
             if is_shown {
                 room = room.saturating_sub(column.width + COLUMN_GAP.len());
                 table.columns.push(column);
             }
             if !is_shown || is_shortened {
-                table.dropped.push(name);
+                table.dropped.push(info.heading);
             }
         }
         table
@@ -139,11 +121,11 @@ impl<'a> TextTable<'a> {
 }
 
 impl TextColumn {
-    fn new(name: &'static str, section: &TableSection, rows: &[&Cells], all_rows: &[Cells]) -> TextColumn {
-        let column_type = section.column_type(name);
+    fn new(info: ColumnInfo, rows: &[&Cells], all_rows: &[Cells]) -> TextColumn {
+        let column_type = info.column_type;
 
-        let mut texts = vec![name.to_owned()];
-        for cell in shown_cells(name, rows, all_rows) {
+        let mut texts = vec![info.heading.to_owned()];
+        for cell in shown_cells(info, rows, all_rows) {
             let text = match (column_type, &cell) {
                 (ColumnType::Time, Cell::Float(seconds)) => format!("{seconds:.1} s"),
                 (_, cell) => column_type.format(cell),
@@ -155,23 +137,26 @@ impl TextColumn {
             if is_aligned { width_of(text) } else { MIN_NAME_WIDTH }
         };
         TextColumn {
-            name,
-            is_text: column_type.is_text(),
+            info,
             width: texts.iter().map(room_for).max().unwrap_or(0),
             texts,
         }
     }
 
+    /// Whether the cells are words, as opposed to numbers.
+    pub(crate) const fn is_text(&self) -> bool {
+        self.info.column_type.is_text()
+    }
+
     /// Whether each cell is a single name, and not a number or words.
     fn has_names(&self) -> bool {
-        self.is_text && self.texts[1..].iter().all(|text| !text.contains(' '))
+        self.is_text() && self.texts[1..].iter().all(|text| !text.contains(' '))
     }
 
     fn is_empty(&self) -> bool {
-        let is_rare = RARE.contains(&self.name);
         self.texts[1..]
             .iter()
-            .all(|text| text == UNKNOWN || (is_rare && matches!(text.as_str(), "0" | "no")))
+            .all(|text| text == UNKNOWN || (self.info.is_rare && matches!(text.as_str(), "0" | "no")))
     }
 
     /// Replaces the words that exceed `width` with three dots. Returns whether there were any.
@@ -190,7 +175,7 @@ impl TextColumn {
     fn padded(&self, line: usize) -> String {
         let text = &self.texts[line];
         let padding = " ".repeat(self.width.saturating_sub(width_of(text)));
-        if self.is_text {
+        if self.is_text() {
             format!("{text}{padding}")
         } else {
             format!("{padding}{text}")

@@ -6,8 +6,7 @@ use super::layout::{TABLE_WIDTH, TextTable};
 use super::lines::{BOLD, FAINT, Lines, NORMAL, Style};
 use super::report::add_not_read;
 use crate::events::EVENTS_TABLE;
-use crate::excerpt::Excerpt;
-use crate::rows::{TableSection, omitted_rows_text};
+use crate::section::{TableSection, omitted_rows_text};
 use crate::table_names::selected_tables;
 use crate::tables::layouts;
 use crate::{NotReadReason, Report};
@@ -76,7 +75,7 @@ impl Report {
         };
         self.add_title(section.name, title, rows.is_empty(), lines);
         if !rows.is_empty() {
-            let sorted = Excerpt::of(section.name).sorted(rows);
+            let sorted = section.sorted(rows);
             let mut table = TextTable::new(section, &sorted, rows, width);
             if let (Some(width), true) = (width, lines.is_for_terminal()) {
                 table.shorten_names(width);
