@@ -19,7 +19,7 @@ use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::datum::DatumDecoder;
 use kraft_report::not_read::describe_analysis_off;
 use kraft_report::{
-    EVENTS_TAP, HTML_TAP, JSON_TAP, NameMasker, REPORT_TAP, Report, Scope, Style, TableSection, Tap, TapId, submenu_of,
+    EVENTS_TAP, HTML_TAP, JSON_TAP, NameMasker, REPORT_TAP, Report, Scope, Style, TableSection, Tap, TapId,
 };
 use kraft_state::Frontend;
 
@@ -81,7 +81,6 @@ fn describe_windows() -> Vec<(TapId, sys::kraft_table)> {
     let mut names = Vec::new();
     let mut windows = Vec::new();
     for index in [EVENTS_TAP].into_iter().chain(0..EVENTS_TAP) {
-        let table = Tap::new(index).name();
         for (position, section) in empty_sections(index).into_iter().enumerate() {
             let name = section.name;
             if names.contains(&name) {
@@ -92,14 +91,14 @@ fn describe_windows() -> Vec<(TapId, sys::kraft_table)> {
                 index,
                 section: Some(position),
             };
-            windows.push((id, describe_window(table, &section)));
+            windows.push((id, describe_window(&section)));
         }
     }
     windows
 }
 
 /// Describes the window for a section of a table. All texts and arrays are leaked.
-fn describe_window(table: &str, section: &TableSection) -> sys::kraft_table {
+fn describe_window(section: &TableSection) -> sys::kraft_table {
     let columns = section.columns.iter().map(|column| sys::kraft_column {
         name: leak_name(&grid::heading(column.heading, column.column_type)),
         is_right_aligned: (!column.column_type.is_text()).into(),
@@ -107,7 +106,7 @@ fn describe_window(table: &str, section: &TableSection) -> sys::kraft_table {
     sys::kraft_table {
         title: leak_name(&format!("Kafka KRaft {}", section.title)),
         argument: leak_name(&format!("kraft,{}", section.name)),
-        submenu: submenu_of(table).map_or(ptr::null(), leak_name),
+        submenu: section.submenu.map_or(ptr::null(), |submenu| leak_name(submenu.name())),
         column_count: section.columns.len() as u32,
         columns: Vec::from_iter(columns).leak().as_ptr(),
         section: leak_name(section.title),

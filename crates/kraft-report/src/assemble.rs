@@ -10,15 +10,16 @@ use super::cell::Cells;
 use super::entry::{Entry, EntryBuilder, EntryRoom, MAX_ENTRIES_SHOWN};
 use super::events::{EVENTS_TABLE, EntryDigest, EventLog};
 use super::evidence::EvidenceLog;
+use super::not_read;
 use super::report::{
     CaptureSummary, FORMAT, HiddenEntries, OMITTED_EPISODES, OMITTED_FINDINGS, OMITTED_NOTES, Report, Verdict,
 };
 use super::rows::TableContext;
 use super::scope::Scope;
 use super::selection::Selection;
+use super::tables::clients::is_node;
 use super::tables::table::Table;
 use super::timeline::TimelineBuilder;
-use super::{not_read, overview};
 
 /// The data that a tap has collected for a report.
 pub(crate) struct TapData<'a> {
@@ -194,7 +195,7 @@ impl CaptureSummary {
     ) -> CaptureSummary {
         let rows = |table: &str| tables.get(table).into_iter().flatten();
         let omitted = |table: &str| rows_omitted.get(table).map_or(0, |count| *count as usize);
-        let applications = rows("clients").filter(|client| !overview::is_node(client));
+        let applications = rows("clients").filter(|client| !is_node(client));
         let Coverage { start, frames, .. } = state.capture.coverage;
         CaptureSummary {
             start: if frames > 0 { Some(start) } else { None },

@@ -23,7 +23,7 @@ use super::changes;
 use super::entry::label;
 use super::rows::Rows;
 use super::scope::{Labels, Scope};
-use super::section::{ColumnInfo, Shown, TableSection};
+use super::section::{ColumnInfo, InOverview, Shown, TableSection};
 use super::selection::{Selection, TappedPdu};
 
 /// The name under which the events count as a table.
@@ -133,6 +133,10 @@ impl EventList {
         TableSection {
             name: EVENTS_TABLE,
             title: "Timeline",
+            title_if_empty: "Timeline",
+            footnote: None,
+            submenu: None,
+            overview: InOverview::NEVER,
             columns: vec![
                 ColumnInfo::new("time", "Time", Shown::Main(1), ColumnType::Time),
                 ColumnInfo::new("frame", "Frame", Shown::Main(2), ColumnType::Integer),

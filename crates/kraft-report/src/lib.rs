@@ -46,7 +46,7 @@ pub use events::{Event, Importance};
 pub use evidence::EvidenceLog;
 pub use marks::{MARK_EXPERT_INFOS, Mark, MarkKind, MarkedFrame, Marks};
 pub use mask::NameMasker;
-pub use menu::submenu_of;
+pub use menu::Submenu;
 pub use not_read::{NotRead, NotReadReason, ResetLoss};
 pub use preceding::PrecedingChange;
 pub use report::{CaptureSummary, HiddenEntries, Report, Verdict};

@@ -1,21 +1,37 @@
 //! The places of the tables in Wireshark's menu *Kafka*.
 
-/// The submenu with the windows of the table `name`, or `None` if they are at the top level.
-pub fn submenu_of(name: &str) -> Option<&'static str> {
-    match name {
-        "producers" => Some("Producers"),
-        "consumers" => Some("Consumers"),
-        "groups" | "members" | "offsets" | "rebalances" => Some("Groups"),
-        "brokers" | "quorum" | "replication" | "servers" => Some("Cluster"),
-        "latency" => Some("Latency"),
-        _ => None,
+/// A submenu with the windows of some sections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Submenu {
+    /// What producers have sent.
+    Producers,
+    /// What consumers have fetched.
+    Consumers,
+    /// Consumer groups.
+    Groups,
+    /// Brokers, controllers, and the connections to them.
+    Cluster,
+    /// Where the time of requests goes.
+    Latency,
+}
+
+impl Submenu {
+    /// The label in the menu.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Submenu::Producers => "Producers",
+            Submenu::Consumers => "Consumers",
+            Submenu::Groups => "Groups",
+            Submenu::Cluster => "Cluster",
+            Submenu::Latency => "Latency",
+        }
     }
 }
 
-/// The path to the window with this `title`, which shows a section of the table `name`: `Kafka > Cluster > Brokers`.
-pub(crate) fn path_of(name: &str, title: &str) -> String {
-    match submenu_of(name) {
-        Some(submenu) => format!("Kafka > {submenu} > {title}"),
+/// The path to the window with this `title`: `Kafka > Cluster > Brokers`.
+pub(crate) fn path_of(submenu: Option<Submenu>, title: &str) -> String {
+    match submenu {
+        Some(submenu) => format!("Kafka > {} > {title}", submenu.name()),
         None => format!("Kafka > {title}"),
     }
 }
@@ -29,7 +45,7 @@ mod tests {
     fn the_tables_take_eight_entries_at_the_top_level() {
         let mut entries: Vec<&str> = layouts()
             .iter()
-            .map(|layout| submenu_of(layout.table).unwrap_or(layout.section.title))
+            .map(|layout| layout.section.submenu.map_or(layout.section.title, Submenu::name))
             .collect();
         entries.dedup();
         assert_eq!(
@@ -43,7 +59,7 @@ mod tests {
         let paths: Vec<String> = layouts()
             .iter()
             .filter(|layout| layout.section.name == "failed_connections")
-            .map(|layout| path_of(layout.table, layout.section.title))
+            .map(|layout| path_of(layout.section.submenu, layout.section.title))
             .collect();
         assert_eq!(paths, ["Kafka > Cluster > Failed connections"; 3]);
     }

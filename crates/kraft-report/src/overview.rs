@@ -2,7 +2,6 @@
 
 use foldhash::{HashMap, HashSet};
 use kraft_diagnosis::Status;
-use kraft_protocol::summary::METADATA_TOPIC;
 use kraft_protocol::util::OrderBy;
 use kraft_state::QuorumRole;
 
@@ -15,66 +14,8 @@ use super::tables::{Layout, layouts};
 /// The maximum number of rows that the overview shows of one section.
 pub(crate) const MAX_OVERVIEW_ROWS: usize = 8;
 
-/// The sections of a short overview.
-const MAIN_SECTIONS: [&str; 8] = [
-    "errors",
-    "producers",
-    "consumers",
-    "groups",
-    "brokers",
-    "quorum",
-    "servers",
-    "failed_connections",
-];
-
 /// The maximum number of rows that a short overview shows of one section.
 const MAX_SHORT_ROWS: usize = 3;
-
-/// The sections about brokers and controllers, which narrowing does not change.
-const CLUSTER_SECTIONS: [&str; 4] = ["brokers", "quorum", "replication", "servers"];
-
-/// The sections that are too detailed for the overview.
-const DETAIL_SECTIONS: [&str; 6] = [
-    "produced",
-    "consumed",
-    "leaders",
-    "latency",
-    "latency_by_api",
-    "slowest_requests",
-];
-
-/// Whether a row is too ordinary for the overview. Such a row is only shown if it has a status.
-fn is_routine(section: &str, row: &Cells) -> bool {
-    match section {
-        "clients" => is_node(row),
-        "errors" => is_first_epoch_error(row),
-        "topics" => is_unused(row),
-        _ => false,
-    }
-}
-
-/// Whether a client is a broker or a controller. Those have tables of their own.
-pub(crate) fn is_node(client: &Cells) -> bool {
-    client.get("role").is_some_and(|role| *role == "cluster")
-}
-
-/// Whether an error only tells a node that has just started which epoch the quorum is in.
-fn is_first_epoch_error(error: &Cells) -> bool {
-    let is_fenced = error.get("error").is_some_and(|name| *name == "FENCED_LEADER_EPOCH");
-    let is_of_log = matches!(error.get("resource"), Some(Cell::Text(name)) if name.starts_with(METADATA_TOPIC));
-    is_fenced && is_of_log && error.number("responses") == Some(1)
-}
-
-/// Whether a topic is only listed in Metadata responses, and has no offline partition.
-fn is_unused(topic: &Cells) -> bool {
-    let has_no_clients = ["producers", "consumers"]
-        .iter()
-        .all(|key| topic.get(key).is_none_or(|cell| cell.items().is_empty()));
-    let has_no_records = ["records_produced", "records_consumed"]
-        .iter()
-        .all(|key| topic.number(key) <= Some(0));
-    has_no_clients && has_no_records && topic.number("offline") <= Some(0)
-}
 
 /// One section of the overview.
 pub(crate) struct OverviewSection<'a> {
@@ -91,22 +32,25 @@ impl Report {
         let mut sections: Vec<OverviewSection> = Vec::new();
         for layout in layouts() {
             let name = layout.section.name;
+            let wanted = layout.section.overview;
+            if !wanted.is_in_long {
+                continue;
+            }
             let mut rows = layout.section.sorted(self.rows_of(name));
-            if self.narrowed_to.is_some() && CLUSTER_SECTIONS.contains(&name) {
+            if self.narrowed_to.is_some() && wanted.is_about_cluster {
                 rows.retain(|row| has_entry(row));
             }
             let count = rows.len();
-            rows.retain(|row| has_entry(row) || !is_routine(name, row));
+            rows.retain(|row| has_entry(row) || !(wanted.is_routine)(row));
             rows.order_by(|row| status_of(row));
-            if name == "rebalances" {
-                // The latest ones have led to the state that the other sections show.
+            if wanted.prefers_latest {
                 rows.drain(..rows.len().saturating_sub(max_rows));
             }
             rows.truncate(max_rows);
 
             // A section that several tables share is shown only once, with the last of these tables.
             sections.retain(|earlier| earlier.layout.section.name != name);
-            if !rows.is_empty() && !DETAIL_SECTIONS.contains(&name) {
+            if !rows.is_empty() {
                 let omitted = self.omitted_rows_of(name) + (count - rows.len()) as u64;
                 sections.push(OverviewSection { layout, rows, omitted });
             }
@@ -117,7 +61,7 @@ impl Report {
     /// The main sections of the overview, with fewer rows.
     pub(crate) fn short_overview(&self) -> Vec<OverviewSection<'_>> {
         let mut sections = self.overview(MAX_SHORT_ROWS);
-        sections.retain(|section| MAIN_SECTIONS.contains(&section.layout.section.name));
+        sections.retain(|section| section.layout.section.overview.is_in_short);
         sections
     }
 

@@ -16,9 +16,10 @@ use kraft_state::facts::ClientKey;
 
 use super::cell::{Cell, ColumnType};
 use super::entry::{build_text, text_of};
+use super::menu::Submenu;
 use super::row_entries::{RowEntries, RowEntry, RowOwner};
 use super::scope::{Labels, Scope};
-use super::section::{ColumnInfo, Shown, TableSection};
+use super::section::{ColumnInfo, InOverview, Shown, TableSection};
 use super::selection::Selection;
 
 /// The maximum number of rows in a section.
@@ -89,6 +90,14 @@ pub(crate) trait Row: Sized + 'static {
     const NAME: &'static str;
     /// The title of the section.
     const TITLE: &'static str;
+    /// The title in the text if there are no rows. It may say more precisely what is absent.
+    const TITLE_IF_EMPTY: &'static str = Self::TITLE;
+    /// A line below the rows in the text.
+    const FOOTNOTE: Option<&'static str> = None;
+    /// The submenu with the section's window, or `None` for the top level of Wireshark's menu *Kafka*.
+    const SUBMENU: Option<Submenu> = None;
+    /// What the overview shows of the section.
+    const OVERVIEW: InOverview = InOverview::LONG;
     /// The columns, in the order of their keys in JSON.
     const COLUMNS: &'static [Column<Self>];
 
@@ -318,6 +327,10 @@ impl<'a> TableContext<'a> {
         TableSection {
             name: R::NAME,
             title: R::TITLE,
+            title_if_empty: R::TITLE_IF_EMPTY,
+            footnote: R::FOOTNOTE,
+            submenu: R::SUBMENU,
+            overview: R::OVERVIEW,
             columns: R::COLUMNS.iter().map(|column| column.info).collect(),
             rows: rows.iter().map(|row| cells(row.borrow())).collect(),
             omitted_rows: omitted_rows + surplus as u64,

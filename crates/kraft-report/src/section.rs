@@ -1,6 +1,7 @@
 //! A rendered section of a table, with all that its declaration says about how to show it.
 
 use super::cell::{Cell, Cells, ColumnType, Keys};
+use super::menu::Submenu;
 
 /// The key of the client id, in each section that has one.
 pub(crate) const CLIENT: &str = "client";
@@ -63,6 +64,56 @@ impl ColumnInfo {
     }
 }
 
+/// Which overviews have a section, and which of its rows.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct InOverview {
+    pub(crate) is_in_long: bool,
+    pub(crate) is_in_short: bool,
+    pub(crate) is_about_cluster: bool,
+    pub(crate) prefers_latest: bool,
+    pub(crate) is_routine: fn(&Cells) -> bool,
+}
+
+impl InOverview {
+    /// The section is too detailed for any overview.
+    pub(crate) const NEVER: InOverview = InOverview {
+        is_in_long: false,
+        is_in_short: false,
+        is_about_cluster: false,
+        prefers_latest: false,
+        is_routine: |_| false,
+    };
+    /// Only the long overview has the section.
+    pub(crate) const LONG: InOverview = InOverview {
+        is_in_long: true,
+        ..InOverview::NEVER
+    };
+    /// The short overview of a brief report has the section, too.
+    pub(crate) const SHORT: InOverview = InOverview {
+        is_in_short: true,
+        ..InOverview::LONG
+    };
+
+    /// Says that the rows are brokers or controllers. Narrowing does not select those, so the overview of a narrowed
+    /// report only has the ones with an entry.
+    pub(crate) const fn about_cluster(mut self) -> InOverview {
+        self.is_about_cluster = true;
+        self
+    }
+
+    /// Shows the last rows instead of the first, if there are too many.
+    pub(crate) const fn latest_rows(mut self) -> InOverview {
+        self.prefers_latest = true;
+        self
+    }
+
+    /// Leaves out the rows that are too ordinary, unless they have an entry.
+    pub(crate) const fn without(mut self, is_routine: fn(&Cells) -> bool) -> InOverview {
+        self.is_routine = is_routine;
+        self
+    }
+}
+
 /// A rendered section of a table.
 #[derive(Clone, Debug)]
 pub struct TableSection {
@@ -70,6 +121,14 @@ pub struct TableSection {
     pub name: &'static str,
     /// The title of the section.
     pub title: &'static str,
+    /// The title in the text if there are no rows. It may say more precisely what is absent.
+    pub(crate) title_if_empty: &'static str,
+    /// A line below the rows in the text.
+    pub(crate) footnote: Option<&'static str>,
+    /// The submenu with the section's window, or `None` for the top level of Wireshark's menu *Kafka*.
+    pub submenu: Option<Submenu>,
+    /// What the overview shows of the section.
+    pub(crate) overview: InOverview,
     /// The columns, in the order of the cells.
     pub columns: Vec<ColumnInfo>,
     /// The cells, row by row.

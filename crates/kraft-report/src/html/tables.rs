@@ -21,9 +21,9 @@ pub(super) fn sections(report: &Report, limits: PageLimits) -> Vec<PageSection> 
     let mut parts: Vec<PageSection> = Vec::new();
     for layout in layouts() {
         let name = layout.section.name;
-        let rows = report.tables.get(name).filter(|rows| !rows.is_empty());
+        let rows = report.rows_of(name);
         // Several tables share the section with failed connections.
-        if let (Some(rows), true) = (rows, parts.iter().all(|part| part.title != layout.section.title)) {
+        if !rows.is_empty() && parts.iter().all(|part| part.title != layout.section.title) {
             parts.push(PageSection {
                 title: layout.section.title,
                 body: folded_table(&layout, rows, report.omitted_rows_of(name), limits),

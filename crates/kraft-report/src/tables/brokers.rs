@@ -20,10 +20,11 @@ use super::table::Table;
 use crate::cell::{Cell, ColumnType};
 use crate::columns::{data, duration, integer, named, problem, report_section, status, text, timestamp};
 use crate::filter;
+use crate::menu::Submenu;
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::TableSection;
+use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The counters of a broker process.
@@ -53,6 +54,10 @@ pub(crate) struct BrokerRow {
 impl Row for BrokerRow {
     const NAME: &'static str = "brokers";
     const TITLE: &'static str = "Brokers";
+    // The brokers that only talk to clients are in the table of servers.
+    const TITLE_IF_EMPTY: &'static str = "Brokers that register or send heartbeats";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Cluster);
+    const OVERVIEW: InOverview = InOverview::SHORT.about_cluster();
     const COLUMNS: &'static [Column<BrokerRow>] = &[
         integer("broker", "Broker", Main(1), |row, state| {
             to_integer(row.process(state)?.node.id)

@@ -15,13 +15,13 @@ use kraft_state::{ClientRole, Connection, State, is_regular_api};
 
 use super::counters::Period;
 use super::table::Table;
-use crate::cell::{Cell, ColumnType, Keys, keys};
+use crate::cell::{Cell, Cells, ColumnType, Keys, keys};
 use crate::columns::{data, duration, flag, integer, named, observed, problem, report_section, status, text, word};
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::TableSection;
+use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The number of batches of each producer that are decompressed for its compression ratio.
@@ -246,6 +246,7 @@ fn last_outcome(client: ClientKey, state: &State) -> Option<&'static str> {
 impl Row for ClientRow {
     const NAME: &'static str = "clients";
     const TITLE: &'static str = "Clients";
+    const OVERVIEW: InOverview = InOverview::LONG.without(is_node);
     const COLUMNS: &'static [Column<ClientRow>] = &[
         named("client", "Client", Main(1), |row, _| Some(row.client.id?.into())),
         status(Main(2)),
@@ -339,6 +340,11 @@ impl Row for ClientRow {
     fn labels(&self, _: &State) -> Labels {
         Labels::client(self.client)
     }
+}
+
+/// Whether a client is a broker or a controller. Those have tables of their own.
+pub(crate) fn is_node(client: &Cells) -> bool {
+    client.get("role").is_some_and(|role| *role == "cluster")
 }
 
 impl ClientRow {

@@ -6,18 +6,19 @@ use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, TimeDelta, Ti
 use kraft_state::facts::{ClientKey, FetchConfig, TopicPartition};
 use kraft_state::{ReaderAccount, ReaderId, State, is_fetch_api};
 
-use super::counters::{Durations, TopicCounters, TopicsByClient, sum_of};
+use super::counters::{Durations, PARTIAL_COUNTS, TopicCounters, TopicsByClient, sum_of};
 use super::replication::ReaderPosition;
 use super::table::Table;
 use crate::cell::ColumnType;
 use crate::columns::{
     client, client_address, cluster, data, duration, integer, named, observed, report_section, status, timestamp, word,
 };
+use crate::menu::Submenu;
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::{CLIENT, TableSection};
+use crate::section::{CLIENT, InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The maximum number of connections whose fetches are counted.
@@ -100,6 +101,8 @@ struct ConsumerRow {
 impl Row for ConsumerRow {
     const NAME: &'static str = "consumers";
     const TITLE: &'static str = "Consumers";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Consumers);
+    const OVERVIEW: InOverview = InOverview::SHORT;
     const COLUMNS: &'static [Column<ConsumerRow>] = &[
         client(Main(1)),
         status(Main(2)),
@@ -179,6 +182,9 @@ struct ConsumedPartitionRow {
 impl Row for ConsumedPartitionRow {
     const NAME: &'static str = "consumed";
     const TITLE: &'static str = "Consumed records by partition";
+    const FOOTNOTE: Option<&'static str> = Some(PARTIAL_COUNTS);
+    const SUBMENU: Option<Submenu> = Some(Submenu::Consumers);
+    const OVERVIEW: InOverview = InOverview::NEVER;
     const COLUMNS: &'static [Column<ConsumedPartitionRow>] = &[
         named(CLIENT, "Client", Main(1), |row: &Self, _| Some(row.reader.into())).with_client_ids(),
         client_address(JsonOnly),

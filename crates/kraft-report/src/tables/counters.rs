@@ -9,6 +9,11 @@ use kraft_state::facts::{ClientKey, TopicTraffic};
 use crate::rows::CountedRows;
 use crate::selection::TappedPdu;
 
+/// The footnote of tables with record counts. Without it, the counts could be mistaken for all traffic of a topic, and
+/// some partitions would look unused.
+pub(super) const PARTIAL_COUNTS: &str =
+    "(A capture on one broker lacks the records of the partitions that other brokers lead.)";
+
 /// The times of the first and the last of some messages.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Period {

@@ -7,19 +7,20 @@ use kraft_diagnosis::Argument;
 use kraft_protocol::schema;
 use kraft_protocol::schema::error_codes::ErrorCode;
 use kraft_protocol::schema::messages::ENVELOPE_REQUEST;
+use kraft_protocol::summary::METADATA_TOPIC;
 use kraft_protocol::util::{Endpoint, Name, NameKind};
 use kraft_state::facts::{ClientKey, CountedError, TopicPartition};
 use kraft_state::{NodeId, State};
 
 use super::counters::Period;
 use super::table::Table;
-use crate::cell::{Cell, ColumnType};
+use crate::cell::{Cell, Cells, ColumnType};
 use crate::columns::{client, client_address, data, integer, named, report_section, status, text, timestamp, word};
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::TableSection;
+use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The maximum number of rows. One response can have an error for each of thousands of topics.
@@ -77,6 +78,7 @@ struct ErrorRow {
 impl Row for ErrorRow {
     const NAME: &'static str = "errors";
     const TITLE: &'static str = "Errors";
+    const OVERVIEW: InOverview = InOverview::SHORT.without(is_first_epoch_error);
     const COLUMNS: &'static [Column<ErrorRow>] = &[
         client(Main(1)),
         status(Main(2)),
@@ -128,6 +130,13 @@ impl Row for ErrorRow {
             None => client,
         }
     }
+}
+
+/// Whether an error only tells a node that has just started which epoch the quorum is in.
+fn is_first_epoch_error(error: &Cells) -> bool {
+    let is_fenced = error.get("error").is_some_and(|name| *name == "FENCED_LEADER_EPOCH");
+    let is_of_log = matches!(error.get("resource"), Some(Cell::Text(name)) if name.starts_with(METADATA_TOPIC));
+    is_fenced && is_of_log && error.number("responses") == Some(1)
 }
 
 impl ErrorRow {

@@ -13,10 +13,11 @@ use kraft_state::State;
 
 use super::counters::Period;
 use crate::columns::{integer, named, report_section, status, text, timestamp, word};
+use crate::menu::Submenu;
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
 use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::TableSection;
+use crate::section::{InOverview, TableSection};
 
 /// A server, and how and why connections to it fail.
 #[derive(Clone, Debug)]
@@ -33,6 +34,8 @@ struct FailureRow {
 impl Row for FailureRow {
     const NAME: &'static str = "failed_connections";
     const TITLE: &'static str = "Failed connections";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Cluster);
+    const OVERVIEW: InOverview = InOverview::SHORT;
     const COLUMNS: &'static [Column<FailureRow>] = &[
         named("address", "Address", Main(1), |row, _| Some(row.server.into())),
         status(Main(2)),

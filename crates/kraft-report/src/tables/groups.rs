@@ -13,11 +13,12 @@ use super::rebalances::selected_rebalances;
 use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, PLAIN_LIST, abbreviate, keys};
 use crate::columns::{cluster, data, integer, named, problem, report_section, status, text, word};
+use crate::menu::Submenu;
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_filter};
 use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::TableSection;
+use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 #[derive(Debug)]
@@ -42,6 +43,8 @@ struct PartitionLag {
 impl Row for GroupRow {
     const NAME: &'static str = "groups";
     const TITLE: &'static str = "Groups";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Groups);
+    const OVERVIEW: InOverview = InOverview::SHORT;
     const COLUMNS: &'static [Column<GroupRow>] = &[
         named("group", "Group", Main(1), |row, _| Some(row.group.into())),
         status(Main(3)),

@@ -14,10 +14,11 @@ use kraft_state::{BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTi
 use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, abbreviate, keys};
 use crate::columns::{client, client_address, data, duration, integer, named, text, word};
+use crate::menu::Submenu;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::TableSection;
+use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The length of the list of the slowest requests.
@@ -50,6 +51,8 @@ struct BreakdownRow {
 impl Row for BreakdownRow {
     const NAME: &'static str = "latency";
     const TITLE: &'static str = "Latency breakdown";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Latency);
+    const OVERVIEW: InOverview = InOverview::NEVER;
     const COLUMNS: &'static [Column<BreakdownRow>] = &[
         client(Main(1)),
         named("broker", "Broker", Main(2), |row, _| Some(row.key.server.into())),
@@ -176,6 +179,8 @@ struct ApiRow {
 impl Row for ApiRow {
     const NAME: &'static str = "latency_by_api";
     const TITLE: &'static str = "Request latency by API, excluding long polls";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Latency);
+    const OVERVIEW: InOverview = InOverview::NEVER;
     const COLUMNS: &'static [Column<ApiRow>] = &[
         word("api", "API", Main(1), |row, _| Some(row.api.name)),
         word("role", "Role", IfRoom(1), |row, _| {
@@ -212,6 +217,8 @@ struct SlowRequestRow {
 impl Row for SlowRequestRow {
     const NAME: &'static str = "slowest_requests";
     const TITLE: &'static str = "Slowest requests";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Latency);
+    const OVERVIEW: InOverview = InOverview::NEVER;
     const COLUMNS: &'static [Column<SlowRequestRow>] = &[
         client(Main(1)),
         named("broker", "Broker", IfRoom(2), |row, _| Some(row.server.into())),

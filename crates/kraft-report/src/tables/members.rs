@@ -7,6 +7,7 @@ use super::rebalances::{format_partitions, partitions_cell};
 use super::table::Table;
 use crate::cell::{Cell, ColumnType, PLAIN_LIST};
 use crate::columns::{client, client_address, cluster, data, duration, named, report_section, status, timestamp, word};
+use crate::menu::Submenu;
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext};
 use crate::scope::Labels;
@@ -23,6 +24,8 @@ struct MemberRow {
 impl Row for MemberRow {
     const NAME: &'static str = "members";
     const TITLE: &'static str = "Group members";
+    const TITLE_IF_EMPTY: &'static str = "Members that are still in their group at the end";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Groups);
     const COLUMNS: &'static [Column<MemberRow>] = &[
         named("group", "Group", Main(1), |row, _| Some(row.group.into())),
         client(Main(3)),

@@ -8,6 +8,7 @@ use kraft_state::{ConsumerGroup, CurrentOffsets, State};
 
 use super::table::Table;
 use crate::columns::{client_address, cluster, integer, named, report_section, status, text, timestamp};
+use crate::menu::Submenu;
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, MAX_ROWS, Row, TableContext, write_filter};
 use crate::scope::Labels;
@@ -29,6 +30,7 @@ pub(super) struct OffsetRow {
 impl Row for OffsetRow {
     const NAME: &'static str = "offsets";
     const TITLE: &'static str = "Group offsets";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Groups);
     const COLUMNS: &'static [Column<OffsetRow>] = &[
         named("group", "Group", Main(1), |row, _| Some(row.group.into())),
         status(Main(3)),

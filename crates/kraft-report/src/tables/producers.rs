@@ -7,17 +7,18 @@ use kraft_state::facts::{BatchCodecs, ClientKey, TopicPartition};
 use kraft_state::{ProducerAccount, State};
 
 use super::clients::{write_acks, write_codecs};
-use super::counters::{Durations, TopicCounters, TopicsByClient, sum_of};
+use super::counters::{Durations, PARTIAL_COUNTS, TopicCounters, TopicsByClient, sum_of};
 use super::table::Table;
 use crate::cell::ColumnType;
 use crate::columns::{
     client, client_address, cluster, data, duration, integer, named, observed, report_section, status, text, timestamp,
 };
+use crate::menu::Submenu;
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::TableSection;
+use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The counters of the requests of a producer that carry one topic.
@@ -72,6 +73,8 @@ struct ProducerRow {
 impl Row for ProducerRow {
     const NAME: &'static str = "producers";
     const TITLE: &'static str = "Producers";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Producers);
+    const OVERVIEW: InOverview = InOverview::SHORT;
     const COLUMNS: &'static [Column<ProducerRow>] = &[
         client(Main(1)),
         status(Main(2)),
@@ -132,6 +135,9 @@ struct ProducedPartitionRow {
 impl Row for ProducedPartitionRow {
     const NAME: &'static str = "produced";
     const TITLE: &'static str = "Produced records by partition";
+    const FOOTNOTE: Option<&'static str> = Some(PARTIAL_COUNTS);
+    const SUBMENU: Option<Submenu> = Some(Submenu::Producers);
+    const OVERVIEW: InOverview = InOverview::NEVER;
     const COLUMNS: &'static [Column<ProducedPartitionRow>] = &[
         client(Main(1)),
         client_address(JsonOnly),

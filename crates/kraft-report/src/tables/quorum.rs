@@ -14,10 +14,11 @@ use kraft_state::{Change, ChangeId, ElectionRound, QuorumNode, QuorumNodeId, Quo
 use super::failures;
 use super::table::Table;
 use crate::columns::{integer, named, problem, report_section, status, text, timestamp, word};
+use crate::menu::Submenu;
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
 use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::TableSection;
+use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 const CONTROLLER_ID_FIELD: &str = "kraft.controller_id";
@@ -56,6 +57,8 @@ pub(crate) struct NodeRow {
 impl Row for NodeRow {
     const NAME: &'static str = "quorum";
     const TITLE: &'static str = "Quorum nodes";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Cluster);
+    const OVERVIEW: InOverview = InOverview::SHORT.about_cluster();
     const COLUMNS: &'static [Column<NodeRow>] = &[
         integer("node", "Node", Main(1), |row, state| {
             to_integer(state.cluster.quorum_nodes.get(row.id)?.node)
@@ -202,6 +205,8 @@ pub(crate) struct LeaderRow {
 impl Row for LeaderRow {
     const NAME: &'static str = "leaders";
     const TITLE: &'static str = "Leaders by epoch";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Cluster);
+    const OVERVIEW: InOverview = InOverview::NEVER;
     const COLUMNS: &'static [Column<LeaderRow>] = &[
         integer("node", "Node", Main(2), |row, _| to_integer(row.node)),
         word("state", "State", JsonOnly, |_, _| Some(QuorumRole::Leader.name())),

@@ -11,10 +11,11 @@ use kraft_state::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, State, Tri
 use super::table::Table;
 use crate::cell::{Cell, ColumnType, Keys, keys};
 use crate::columns::{cluster, data, duration, integer, named, text, timestamp};
+use crate::menu::Submenu;
 use crate::rows::{Column, MAX_ROWS, Row, TableContext, write_filter};
 use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::TableSection;
+use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The length in bytes after which the text of an assignment leaves out the rest.
@@ -37,6 +38,9 @@ struct RebalanceRow {
 impl Row for RebalanceRow {
     const NAME: &'static str = "rebalances";
     const TITLE: &'static str = "Rebalances";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Groups);
+    // The latest ones have led to the state that the other sections show.
+    const OVERVIEW: InOverview = InOverview::LONG.latest_rows();
     const COLUMNS: &'static [Column<RebalanceRow>] = &[
         named("group", "Group", Main(1), |row, _| Some(row.group.into())),
         integer("generation", "Generation", Main(3), |row, _| row.generation),

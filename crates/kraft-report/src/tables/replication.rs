@@ -10,10 +10,11 @@ use kraft_state::{NodeId, ReaderAccount, ReaderId, State};
 use super::table::Table;
 use crate::columns::{integer, named, problem, report_section, status, text, timestamp};
 use crate::filter;
+use crate::menu::Submenu;
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, Row, TableContext, to_integer};
 use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::TableSection;
+use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// How far a reader has got in a partition.
@@ -76,6 +77,8 @@ struct FollowerRow {
 impl Row for FollowerRow {
     const NAME: &'static str = "replication";
     const TITLE: &'static str = "Replication";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Cluster);
+    const OVERVIEW: InOverview = InOverview::LONG.about_cluster();
     const COLUMNS: &'static [Column<FollowerRow>] = &[
         integer("follower", "Follower", Main(1), |row, _| to_integer(row.follower.id)),
         status(Main(2)),

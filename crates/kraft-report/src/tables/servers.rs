@@ -10,10 +10,11 @@ use super::counters::Durations;
 use super::failures;
 use super::table::Table;
 use crate::columns::{duration, integer, named, problem, report_section, status, text, timestamp};
+use crate::menu::Submenu;
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
 use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::TableSection;
+use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The maximum number of rows.
@@ -36,6 +37,8 @@ struct ServerRow {
 impl Row for ServerRow {
     const NAME: &'static str = "servers";
     const TITLE: &'static str = "Servers";
+    const SUBMENU: Option<Submenu> = Some(Submenu::Cluster);
+    const OVERVIEW: InOverview = InOverview::SHORT.about_cluster();
     const COLUMNS: &'static [Column<ServerRow>] = &[
         named("address", "Address", Main(1), |row, _| Some(row.address.into())),
         status(Main(2)),

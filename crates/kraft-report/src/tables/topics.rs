@@ -7,9 +7,9 @@ use kraft_state::State;
 use kraft_state::facts::{ClientKey, ProducedRecords, TopicLayout, TopicUse};
 use kraft_state::thresholds::METADATA_AGE;
 
-use super::counters::Durations;
+use super::counters::{Durations, PARTIAL_COUNTS};
 use super::table::Table;
-use crate::cell::{Cell, ColumnType, PLAIN_LIST};
+use crate::cell::{Cell, Cells, ColumnType, PLAIN_LIST};
 use crate::columns::{
     cluster, data, duration, integer, named, observed, problem, report_section, status, text, timestamp,
 };
@@ -17,7 +17,7 @@ use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_filter};
 use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::TableSection;
+use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The maximum number of producers and consumers that all topics together list.
@@ -97,6 +97,8 @@ pub(crate) struct TopicRow {
 impl Row for TopicRow {
     const NAME: &'static str = "topics";
     const TITLE: &'static str = "Topics";
+    const FOOTNOTE: Option<&'static str> = Some(PARTIAL_COUNTS);
+    const OVERVIEW: InOverview = InOverview::LONG.without(is_unused);
     const COLUMNS: &'static [Column<TopicRow>] = &[
         named("topic", "Topic", Main(1), |row, _| Some(row.topic.into())),
         status(Main(3)),
@@ -196,6 +198,17 @@ impl Row for TopicRow {
     fn labels(&self, state: &State) -> Labels {
         Labels::default().with_topic(self.topic, state)
     }
+}
+
+/// Whether a topic is only listed in Metadata responses, and has no offline partition.
+fn is_unused(topic: &Cells) -> bool {
+    let has_no_clients = ["producers", "consumers"]
+        .iter()
+        .all(|key| topic.get(key).is_none_or(|cell| cell.items().is_empty()));
+    let has_no_records = ["records_produced", "records_consumed"]
+        .iter()
+        .all(|key| topic.number(key) <= Some(0));
+    has_no_clients && has_no_records && topic.number("offline") <= Some(0)
 }
 
 impl TopicRow {

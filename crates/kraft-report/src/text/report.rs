@@ -13,9 +13,10 @@ use crate::cell::Cells;
 use crate::entry::{Entry, MAX_ENTRIES_SHOWN};
 use crate::events::{EVENTS_TABLE, Event, Importance, ShownEvent, split_by_importance};
 use crate::headline::Headline;
+use crate::menu::{self, Submenu};
 use crate::overview::{MAX_OVERVIEW_ROWS, OverviewSection};
 use crate::tables::clients::format_requests;
-use crate::{NotReadReason, Report, Verdict, menu};
+use crate::{NotReadReason, Report, Verdict};
 
 /// The maximum number of entries in each list on a terminal.
 const MAX_ENTRIES_ON_SCREEN: usize = 10;
@@ -404,11 +405,11 @@ impl<'a> ReportWriter<'a> {
         self.selected.is_some_and(|selected| std::ptr::eq(selected, entry))
     }
 
-    /// Says where all rows of a table are. `title` is that of its window.
-    fn place_of_table(&self, name: &str, title: &str) -> String {
+    /// Says where all rows of a table are. `submenu` and `title` are those of its window.
+    fn place_of_table(&self, name: &str, submenu: Option<Submenu>, title: &str) -> String {
         match self.frontend {
             Frontend::CommandLine => format!("--table {name}, or tshark -z kraft,{name}"),
-            Frontend::Gui => menu::path_of(name, title),
+            Frontend::Gui => menu::path_of(submenu, title),
         }
     }
 
@@ -519,7 +520,7 @@ impl<'a> ReportWriter<'a> {
             table.add_to(INDENT, &mut lines);
             if section.omitted > 0 {
                 let rows = pluralize(section.omitted, "more row");
-                let place = self.place_of_table(section.layout.table, layout.title);
+                let place = self.place_of_table(section.layout.table, layout.submenu, layout.title);
                 lines.paragraph(FAINT, INDENT, &format!("{rows}: {place}"));
             }
             if layout.name == "clients" && !self.is_brief {
@@ -563,7 +564,7 @@ impl<'a> ReportWriter<'a> {
         let omitted = total - shown.len() as u64;
         if is_cut && omitted > 0 {
             let events = pluralize(omitted, "more event");
-            let place = self.place_of_table(EVENTS_TABLE, "Timeline");
+            let place = self.place_of_table(EVENTS_TABLE, None, "Timeline");
             lines.paragraph(FAINT, INDENT, &format!("{events}: {place}"));
         }
         for (event, text) in shown {

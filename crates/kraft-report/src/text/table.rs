@@ -11,10 +11,6 @@ use crate::table_names::selected_tables;
 use crate::tables::layouts;
 use crate::{NotReadReason, Report};
 
-/// The footnote of tables with record counts. Without it, the counts could be mistaken for all traffic of a topic, and
-/// some partitions would look unused.
-const PARTIAL_COUNTS: &str = "(A capture on one broker lacks the records of the partitions that other brokers lead.)";
-
 impl Report {
     /// Writes tables with all their rows and their main columns, followed by the parts of the capture that could not be read.
     /// The name `all` stands for all tables that have rows.
@@ -67,23 +63,24 @@ impl Report {
 
     fn add_section(&self, section: &TableSection, width: Option<usize>, lines: &mut Lines) {
         let rows = self.rows_of(section.name);
-        let title = match section.name {
-            // The brokers that only talk to clients are in the table of servers.
-            "brokers" if rows.is_empty() => "Brokers that register or send heartbeats",
-            "members" if rows.is_empty() => "Members that are still in their group at the end",
-            _ => section.title,
+        let title = if rows.is_empty() {
+            section.title_if_empty
+        } else {
+            section.title
         };
         self.add_title(section.name, title, rows.is_empty(), lines);
         if !rows.is_empty() {
             let sorted = section.sorted(rows);
             let mut table = TextTable::new(section, &sorted, rows, width);
-            if let (Some(width), true) = (width, lines.is_for_terminal()) {
-                table.shorten_names(width);
+            if let Some(width) = width {
+                if lines.is_for_terminal() {
+                    table.shorten_names(width);
+                }
             }
             table.add_to("", lines);
             let mut notes = Lines::new(Style { width, ..Style::PLAIN });
-            if ["topics", "produced", "consumed"].contains(&section.name) {
-                notes.paragraph(FAINT, "", PARTIAL_COUNTS);
+            if let Some(footnote) = section.footnote {
+                notes.paragraph(FAINT, "", footnote);
             }
             if !table.dropped.is_empty() {
                 let dropped = table.dropped.join(", ");
