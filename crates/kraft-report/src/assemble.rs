@@ -14,10 +14,12 @@ use super::not_read;
 use super::report::{
     CaptureSummary, FORMAT, HiddenEntries, OMITTED_EPISODES, OMITTED_FINDINGS, OMITTED_NOTES, Report, Verdict,
 };
-use super::rows::TableContext;
+use super::reported_rows::ReportedRow;
+use super::rows::{Row, TableContext};
 use super::scope::Scope;
 use super::selection::Selection;
-use super::tables::clients::is_node;
+use super::tables::clients::{ReportedClient, is_node};
+use super::tables::groups::GroupRow;
 use super::tables::table::Table;
 use super::timeline::TimelineBuilder;
 
@@ -195,7 +197,7 @@ impl CaptureSummary {
     ) -> CaptureSummary {
         let rows = |table: &str| tables.get(table).into_iter().flatten();
         let omitted = |table: &str| rows_omitted.get(table).map_or(0, |count| *count as usize);
-        let applications = rows("clients").filter(|client| !is_node(client));
+        let applications = rows(ReportedClient::SECTION).filter(|client| !is_node(client));
         let Coverage { start, frames, .. } = state.capture.coverage;
         CaptureSummary {
             start: if frames > 0 { Some(start) } else { None },
@@ -205,8 +207,8 @@ impl CaptureSummary {
             messages_decrypted: selection.messages_decrypted,
             records_produced: selection.records_produced.count(),
             records_consumed: selection.records_consumed,
-            clients: applications.count() + omitted("clients"),
-            groups: rows("groups").count() + omitted("groups"),
+            clients: applications.count() + omitted(ReportedClient::SECTION),
+            groups: rows(GroupRow::NAME).count() + omitted(GroupRow::NAME),
         }
     }
 }

@@ -10,6 +10,7 @@ use super::cell::Cells;
 use super::entry::Entry;
 use super::events::Event;
 use super::not_read::{NotRead, NotReadReason};
+use super::reported_rows::ReportedRow;
 use super::timeline::Timeline;
 
 /// The version of the JSON format.
@@ -127,6 +128,11 @@ impl Report {
     /// The rows of a section. There are none if the report lacks it.
     pub(crate) fn rows_of(&self, section: &str) -> &[Cells] {
         self.tables.get(section).map_or(&[], Vec::as_slice)
+    }
+
+    /// The rows of a section as typed values.
+    pub(crate) fn rows<'a, R: ReportedRow<'a>>(&'a self) -> impl Iterator<Item = R> {
+        self.rows_of(R::SECTION).iter().map(R::read)
     }
 
     /// The number of rows that a section lacks because it has too many.

@@ -17,15 +17,19 @@ use kraft_state::{
 use super::counters::Period;
 use super::failures;
 use super::table::Table;
-use crate::cell::{Cell, ColumnType};
+use crate::cell::{Cell, Cells, ColumnType};
 use crate::columns::{data, duration, integer, named, problem, report_section, status, text, timestamp};
 use crate::filter;
 use crate::menu::Submenu;
+use crate::reported_rows::ReportedRow;
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::{InOverview, TableSection};
+use crate::section::{CLUSTER, InOverview, TableSection};
 use crate::selection::TappedPdu;
+
+// The key that is read back from a report.
+const BROKER: &str = "broker";
 
 /// The counters of a broker process.
 #[derive(Debug)]
@@ -59,7 +63,7 @@ impl Row for BrokerRow {
     const SUBMENU: Option<Submenu> = Some(Submenu::Cluster);
     const OVERVIEW: InOverview = InOverview::SHORT.about_cluster();
     const COLUMNS: &'static [Column<BrokerRow>] = &[
-        integer("broker", "Broker", Main(1), |row, state| {
+        integer(BROKER, "Broker", Main(1), |row, state| {
             to_integer(row.process(state)?.node.id)
         }),
         status(Main(3)),
@@ -103,7 +107,7 @@ impl Row for BrokerRow {
             row.process(state)?.incarnation.map(Argument::Process)
         }),
         text("filter", "Filter", JsonOnly, BrokerRow::write_filter),
-        named("cluster", "Cluster", Main(2), |row: &Self, state| {
+        named(CLUSTER, "Cluster", Main(2), |row: &Self, state| {
             Some(state.distinct_cluster_id(row.process(state)?.node.cluster)?.into())
         })
         .optional(),
@@ -233,6 +237,23 @@ impl BrokerRow {
             let gap = self.last_heartbeat.map(|last| pdu.frame_ref.time - last.time);
             self.max_heartbeat_gap = self.max_heartbeat_gap.max(gap);
             self.last_heartbeat = Some(pdu.frame_ref);
+        }
+    }
+}
+
+/// A broker process in a finished report.
+pub(crate) struct ReportedBroker<'a> {
+    pub(crate) id: Option<i64>,
+    pub(crate) cluster: Option<&'a str>,
+}
+
+impl<'a> ReportedRow<'a> for ReportedBroker<'a> {
+    const SECTION: &'static str = BrokerRow::NAME;
+
+    fn read(row: &'a Cells) -> Self {
+        ReportedBroker {
+            id: row.number(BROKER),
+            cluster: row.text(CLUSTER),
         }
     }
 }

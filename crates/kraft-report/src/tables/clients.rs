@@ -17,11 +17,12 @@ use super::counters::Period;
 use super::table::Table;
 use crate::cell::{Cell, Cells, ColumnType, Keys, keys};
 use crate::columns::{data, duration, flag, integer, named, observed, problem, report_section, status, text, word};
+use crate::reported_rows::{ClientName, ReportedRow, Word};
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::{InOverview, TableSection};
+use crate::section::{CLIENT, InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The number of batches of each producer that are decompressed for its compression ratio.
@@ -35,6 +36,12 @@ const SAMPLING_BUDGET: WorkBudget = WorkBudget {
     parts: 4096,
     values: 0,
 };
+
+// The keys that are read back from a report.
+const ADDRESS: &str = "address";
+const ROLE: &str = "role";
+const LAST_OUTCOME: &str = "last_outcome";
+const REQUESTS_BY_API: &str = "requests_by_api";
 
 /// The requests of a client with one API.
 #[derive(Clone, Copy, Debug)]
@@ -233,14 +240,65 @@ struct ClientRow {
     throttled: TimeDelta,
 }
 
+/// What a client does, by the APIs that it uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ClientKind {
+    /// A broker or a controller that does not produce.
+    Node,
+    ProducerAndConsumer,
+    Producer,
+    Consumer,
+    Other,
+}
+
+impl Word for ClientKind {
+    const ALL: &'static [Self] = &[
+        Self::Node,
+        Self::ProducerAndConsumer,
+        Self::Producer,
+        Self::Consumer,
+        Self::Other,
+    ];
+
+    fn word(self) -> &'static str {
+        match self {
+            Self::Node => "cluster",
+            Self::ProducerAndConsumer => "producer, consumer",
+            Self::Producer => "producer",
+            Self::Consumer => "consumer",
+            Self::Other => "other",
+        }
+    }
+}
+
+/// How the last Produce or Fetch requests of a client have ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LastOutcome {
+    Ok,
+    Error,
+    NoResponse,
+}
+
+impl Word for LastOutcome {
+    const ALL: &'static [Self] = &[Self::Ok, Self::Error, Self::NoResponse];
+
+    fn word(self) -> &'static str {
+        match self {
+            Self::Ok => "ok",
+            Self::Error => "error",
+            Self::NoResponse => "no response",
+        }
+    }
+}
+
 /// The outcome of the last Produce or Fetch requests of a client. Returns `None` if none of them has a response,
 /// unless a connection has ended with unanswered Produce requests.
-fn last_outcome(client: ClientKey, state: &State) -> Option<&'static str> {
+fn last_outcome(client: ClientKey, state: &State) -> Option<LastOutcome> {
     if state.unanswered_produce(client).is_some() {
-        return Some("no response");
+        return Some(LastOutcome::NoResponse);
     }
     let has_error = state.clients.get(client)?.has_transfer_error?;
-    Some(if has_error { "error" } else { "ok" })
+    Some(if has_error { LastOutcome::Error } else { LastOutcome::Ok })
 }
 
 impl Row for ClientRow {
@@ -248,11 +306,11 @@ impl Row for ClientRow {
     const TITLE: &'static str = "Clients";
     const OVERVIEW: InOverview = InOverview::LONG.without(is_node);
     const COLUMNS: &'static [Column<ClientRow>] = &[
-        named("client", "Client", Main(1), |row, _| Some(row.client.id?.into())),
+        named(CLIENT, "Client", Main(1), |row, _| Some(row.client.id?.into())),
         status(Main(2)),
         report_section(),
-        named("address", "Address", Main(3), |row, _| Some(row.client.host.into())),
-        word("role", "Role", JsonOnly, |row, state| Some(row.role(state))),
+        named(ADDRESS, "Address", Main(3), |row, _| Some(row.client.host.into())),
+        word(ROLE, "Role", JsonOnly, |row, state| Some(row.kind(state).word())),
         named("software", "Software", IfRoom(5), |row, state| {
             Some(row.identity(state).software?.into())
         }),
@@ -262,8 +320,8 @@ impl Row for ClientRow {
         text("user", "User", IfRoom(4), ClientRow::write_users),
         integer("requests", "Requests", Verbose(6), |row, _| to_integer(row.requests)),
         integer("errors", "Errors", JsonOnly, |row, _| to_integer(row.errors?)),
-        word("last_outcome", "Last outcome", JsonOnly, |row, state| {
-            last_outcome(row.client, state)
+        word(LAST_OUTCOME, "Last outcome", JsonOnly, |row, state| {
+            Some(last_outcome(row.client, state)?.word())
         }),
         integer("bytes", "Bytes", JsonOnly, |row: &Self, _| {
             Some(row.bytes_sent + row.bytes_received)
@@ -321,7 +379,7 @@ impl Row for ClientRow {
             |row, _| row.apis.iter().map(ApiUsage::versions).collect(),
         ),
         data(
-            "requests_by_api",
+            REQUESTS_BY_API,
             "Requests by API",
             Verbose(7),
             ColumnType::List(format_requests),
@@ -344,7 +402,7 @@ impl Row for ClientRow {
 
 /// Whether a client is a broker or a controller. Those have tables of their own.
 pub(crate) fn is_node(client: &Cells) -> bool {
-    client.get("role").is_some_and(|role| *role == "cluster")
+    ClientKind::read(client, ROLE) == Some(ClientKind::Node)
 }
 
 impl ClientRow {
@@ -448,16 +506,16 @@ impl ClientRow {
         }
     }
 
-    fn role(&self, state: &State) -> &'static str {
+    fn kind(&self, state: &State) -> ClientKind {
         let uses = |key| self.apis.iter().any(|usage| usage.api.request.key == key);
         let is_node = state.role_of(self.client) != ClientRole::Application;
         let is_consumer = uses(FETCH_REQUEST.key) || uses(SHARE_FETCH_REQUEST.key);
         match (uses(PRODUCE_REQUEST.key), is_consumer) {
-            (false, _) if is_node => "cluster",
-            (true, true) => "producer, consumer",
-            (true, false) => "producer",
-            (false, true) => "consumer",
-            (false, false) => "other",
+            (false, _) if is_node => ClientKind::Node,
+            (true, true) => ClientKind::ProducerAndConsumer,
+            (true, false) => ClientKind::Producer,
+            (false, true) => ClientKind::Consumer,
+            (false, false) => ClientKind::Other,
         }
     }
 
@@ -507,7 +565,7 @@ fn format_versions(apis: &[Cell]) -> String {
 }
 
 /// Returns `Heartbeat 18 (7-58 s), Fetch 12 (4-10 s)`. The times show what a client has stopped doing.
-pub(crate) fn format_requests(apis: &[Cell]) -> String {
+fn format_requests(apis: &[Cell]) -> String {
     let format = |api: &Cell| {
         let period = format_range(api.member("first"), api.member("last"));
         format!("{} {} ({period} s)", api.member("api"), api.member("requests"))
@@ -523,6 +581,42 @@ fn format_range(first: &Cell, last: &Cell) -> String {
         first
     } else {
         format!("{first}-{last}")
+    }
+}
+
+/// A client in a finished report.
+pub(crate) struct ReportedClient<'a> {
+    pub(crate) id: Option<&'a str>,
+    pub(crate) address: Option<&'a str>,
+    pub(crate) last_outcome: Option<LastOutcome>,
+    requests_by_api: &'a [Cell],
+}
+
+impl<'a> ReportedRow<'a> for ReportedClient<'a> {
+    const SECTION: &'static str = ClientRow::NAME;
+
+    fn read(row: &'a Cells) -> Self {
+        ReportedClient {
+            id: row.text(CLIENT),
+            address: row.text(ADDRESS),
+            last_outcome: LastOutcome::read(row, LAST_OUTCOME),
+            requests_by_api: row.get(REQUESTS_BY_API).map_or(&[], Cell::items),
+        }
+    }
+}
+
+impl<'a> ReportedClient<'a> {
+    /// The client as the other tables name it. They use the address of one without an id.
+    pub(crate) fn name(&self) -> ClientName<'a> {
+        ClientName {
+            name: self.id.or(self.address),
+            address: self.address,
+        }
+    }
+
+    /// The text of the column *Requests by API*.
+    pub(crate) fn describe_requests(&self) -> String {
+        format_requests(self.requests_by_api)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kraft_diagnosis::Status;
 use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, FetchConfig, TopicPartition};
 use kraft_state::{ReaderAccount, ReaderId, State, is_fetch_api};
@@ -9,11 +10,12 @@ use kraft_state::{ReaderAccount, ReaderId, State, is_fetch_api};
 use super::counters::{Durations, PARTIAL_COUNTS, TopicCounters, TopicsByClient, sum_of};
 use super::replication::ReaderPosition;
 use super::table::Table;
-use crate::cell::ColumnType;
+use crate::cell::{Cells, ColumnType};
 use crate::columns::{
     client, client_address, cluster, data, duration, integer, named, observed, report_section, status, timestamp, word,
 };
 use crate::menu::Submenu;
+use crate::reported_rows::{ClientName, ReportedRow, status_of};
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
@@ -25,6 +27,10 @@ use crate::selection::TappedPdu;
 const MAX_CONNECTIONS: usize = 20_000;
 /// The maximum number of topics of all those connections together.
 const MAX_NAMED_TOPICS: usize = 200_000;
+
+// The keys that are read back from a report.
+const RECEIVED: &str = "received";
+const MEMBER_OF: &str = "member_of";
 
 /// The counters of the Fetch requests on one connection, or on several. One request may fetch several topics.
 #[derive(Clone, Copy, Debug, Default)]
@@ -112,7 +118,7 @@ impl Row for ConsumerRow {
         integer("partitions", "Partitions", JsonOnly, |row, _| {
             to_integer(row.partitions?)
         }),
-        observed("received", "Received", Main(5), |row: &Self| {
+        observed(RECEIVED, "Received", Main(5), |row: &Self| {
             to_integer(row.received.records)
         })
         .sorts_rows(),
@@ -150,7 +156,7 @@ impl Row for ConsumerRow {
         integer("min_bytes", "Min bytes", Verbose(3), |row, _| {
             to_integer(row.fetches?.config()?.min_bytes)
         }),
-        named("member_of", "Member of", Verbose(5), |row, state| {
+        named(MEMBER_OF, "Member of", Verbose(5), |row, state| {
             Some(row.member_of(state)?.into())
         }),
         duration("max_wait", "Max wait", Verbose(4), |row| {
@@ -211,6 +217,29 @@ impl Row for ConsumedPartitionRow {
 
 /// The accounts of a reader in the partitions of one topic.
 type TopicAccounts<'a> = Vec<(TopicPartition, &'a ReaderAccount)>;
+
+/// A consumer in a topic, in a finished report.
+pub(crate) struct ReportedConsumer<'a> {
+    pub(crate) client: ClientName<'a>,
+    pub(crate) status: Status,
+    /// Whether it has received any record.
+    pub(crate) has_records: bool,
+    /// Whether it has joined a group, and not left it.
+    pub(crate) has_joined: bool,
+}
+
+impl<'a> ReportedRow<'a> for ReportedConsumer<'a> {
+    const SECTION: &'static str = ConsumerRow::NAME;
+
+    fn read(row: &'a Cells) -> Self {
+        ReportedConsumer {
+            client: ClientName::read(row),
+            status: status_of(row),
+            has_records: row.number(RECEIVED) > Some(0),
+            has_joined: row.text(MEMBER_OF).is_some(),
+        }
+    }
+}
 
 /// The table `-z kraft,consumers`. An account covers the whole capture, so a display filter does not change its
 /// numbers. They are shown if the last response of the account passes the filter.

@@ -26,6 +26,11 @@ use crate::selection::TappedPdu;
 /// The maximum number of rows. One response can have an error for each of thousands of topics.
 const MAX_ERROR_ROWS: usize = 2000;
 
+// The keys that are read back from a report.
+const ERROR: &str = "error";
+const RESOURCE: &str = "resource";
+const RESPONSES: &str = "responses";
+
 /// Identifies the responses that one row counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct ErrorRowKey {
@@ -84,19 +89,19 @@ impl Row for ErrorRow {
         status(Main(2)),
         report_section(),
         word("api", "API", IfRoom(3), |row, _| Some(schema::api(row.key.api)?.name)),
-        text("error", "Error", Main(3), |row, _, out| {
+        text(ERROR, "Error", Main(3), |row, _, out| {
             match ErrorCode::from_code(row.key.code.into()) {
                 Some(error) => out.text.push_str(error.name),
                 None => _ = write!(out.text, "error {}", row.key.code),
             }
         }),
-        named("resource", "Resource", IfRoom(4), |row, _| {
+        named(RESOURCE, "Resource", IfRoom(4), |row, _| {
             Some(Argument::Target(TopicPartition {
                 topic: row.key.resource?,
                 partition: row.partition,
             }))
         }),
-        integer("responses", "Responses", IfRoom(1), |row: &Self, _| {
+        integer(RESPONSES, "Responses", IfRoom(1), |row: &Self, _| {
             to_integer(row.responses)
         })
         .sorts_rows(),
@@ -134,9 +139,11 @@ impl Row for ErrorRow {
 
 /// Whether an error only tells a node that has just started which epoch the quorum is in.
 fn is_first_epoch_error(error: &Cells) -> bool {
-    let is_fenced = error.get("error").is_some_and(|name| *name == "FENCED_LEADER_EPOCH");
-    let is_of_log = matches!(error.get("resource"), Some(Cell::Text(name)) if name.starts_with(METADATA_TOPIC));
-    is_fenced && is_of_log && error.number("responses") == Some(1)
+    let is_fenced = error.text(ERROR) == Some("FENCED_LEADER_EPOCH");
+    let is_of_log = error
+        .text(RESOURCE)
+        .is_some_and(|name| name.starts_with(METADATA_TOPIC));
+    is_fenced && is_of_log && error.number(RESPONSES) == Some(1)
 }
 
 impl ErrorRow {

@@ -5,15 +5,20 @@ use kraft_state::{GroupMember, State};
 
 use super::rebalances::{format_partitions, partitions_cell};
 use super::table::Table;
-use crate::cell::{Cell, ColumnType, PLAIN_LIST};
+use crate::cell::{Cell, Cells, ColumnType, PLAIN_LIST};
 use crate::columns::{client, client_address, cluster, data, duration, named, report_section, status, timestamp, word};
 use crate::menu::Submenu;
+use crate::reported_rows::{ClientName, ReportedRow, Word};
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext};
 use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::TableSection;
+use crate::section::{CLUSTER, TableSection};
 use crate::selection::TappedPdu;
+
+// The keys that are read back from a report.
+const GROUP: &str = "group";
+const STATE: &str = "state";
 
 /// A member of a group.
 struct MemberRow {
@@ -27,12 +32,12 @@ impl Row for MemberRow {
     const TITLE_IF_EMPTY: &'static str = "Members that are still in their group at the end";
     const SUBMENU: Option<Submenu> = Some(Submenu::Groups);
     const COLUMNS: &'static [Column<MemberRow>] = &[
-        named("group", "Group", Main(1), |row, _| Some(row.group.into())),
+        named(GROUP, "Group", Main(1), |row, _| Some(row.group.into())),
         client(Main(3)),
         status(Main(4)),
         report_section(),
         client_address(Verbose(5)),
-        word("state", "State", IfRoom(1), MemberRow::state),
+        word(STATE, "State", IfRoom(1), |row, state| Some(row.state(state)?.word())),
         named("instance_id", "Instance id", Verbose(4), |row, _| {
             Some(row.member.instance_id?.into())
         }),
@@ -77,23 +82,64 @@ impl Row for MemberRow {
     }
 }
 
-/// The states of a member that has gone without leaving.
-pub(crate) const DISCONNECTED: &str = "disconnected";
-pub(crate) const SESSION_EXPIRED: &str = "session expired";
+/// The state of a member that has not left its group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum MemberState {
+    Active,
+    Disconnected,
+    SessionExpired,
+}
+
+impl Word for MemberState {
+    const ALL: &'static [Self] = &[Self::Active, Self::Disconnected, Self::SessionExpired];
+
+    fn word(self) -> &'static str {
+        match self {
+            Self::Active => "active",
+            Self::Disconnected => "disconnected",
+            Self::SessionExpired => "session expired",
+        }
+    }
+}
 
 impl MemberRow {
-    fn state(&self, state: &State) -> Option<&'static str> {
+    fn state(&self, state: &State) -> Option<MemberState> {
         let group = state.groups.all.get(&self.group)?;
         if state.may_be_elsewhere(group, &self.member) {
             return None;
         }
         Some(if self.member.is_session_expired(state.now) {
-            SESSION_EXPIRED
+            MemberState::SessionExpired
         } else if state.connection(self.member.connection).is_closed() {
-            DISCONNECTED
+            MemberState::Disconnected
         } else {
-            "active"
+            MemberState::Active
         })
+    }
+}
+
+/// A member of a group, in a finished report.
+pub(crate) struct ReportedMember<'a> {
+    pub(crate) group: Option<&'a str>,
+    pub(crate) cluster: Option<&'a str>,
+    pub(crate) client: ClientName<'a>,
+    /// Whether it has gone without leaving.
+    pub(crate) has_gone: bool,
+}
+
+impl<'a> ReportedRow<'a> for ReportedMember<'a> {
+    const SECTION: &'static str = MemberRow::NAME;
+
+    fn read(row: &'a Cells) -> Self {
+        ReportedMember {
+            group: row.text(GROUP),
+            cluster: row.text(CLUSTER),
+            client: ClientName::read(row),
+            has_gone: matches!(
+                MemberState::read(row, STATE),
+                Some(MemberState::Disconnected | MemberState::SessionExpired)
+            ),
+        }
     }
 }
 

@@ -3,18 +3,18 @@
 //!
 //! Cells are computed when a table is rendered, after the first pass. So the result is the same with one pass or two.
 
-mod brokers;
+pub(crate) mod brokers;
 pub(crate) mod clients;
-mod consumers;
+pub(crate) mod consumers;
 pub(crate) mod counters;
 mod errors;
 mod failures;
-mod groups;
+pub(crate) mod groups;
 mod latency;
 pub(crate) mod members;
 mod offsets;
-mod producers;
-mod quorum;
+pub(crate) mod producers;
+pub(crate) mod quorum;
 mod rebalances;
 mod replication;
 mod servers;

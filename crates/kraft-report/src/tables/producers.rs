@@ -1,6 +1,7 @@
 //! The producers table: what has become of the records of each producer, by topic and by partition.
 
 use foldhash::HashMap;
+use kraft_diagnosis::Status;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::util::{Direction, Name, OrderBy};
 use kraft_state::facts::{BatchCodecs, ClientKey, TopicPartition};
@@ -9,17 +10,21 @@ use kraft_state::{ProducerAccount, State};
 use super::clients::{write_acks, write_codecs};
 use super::counters::{Durations, PARTIAL_COUNTS, TopicCounters, TopicsByClient, sum_of};
 use super::table::Table;
-use crate::cell::ColumnType;
+use crate::cell::{Cells, ColumnType};
 use crate::columns::{
     client, client_address, cluster, data, duration, integer, named, observed, report_section, status, text, timestamp,
 };
 use crate::menu::Submenu;
+use crate::reported_rows::{ClientName, ReportedRow, status_of};
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
 use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
+
+// The key that is read back from a report.
+const ACKNOWLEDGED: &str = "acknowledged";
 
 /// The counters of the requests of a producer that carry one topic.
 #[derive(Clone, Copy, Debug, Default)]
@@ -85,7 +90,7 @@ impl Row for ProducerRow {
             to_integer(row.partitions?)
         }),
         observed("sent", "Sent", Main(5), |row: &Self| to_integer(row.sent.records)).sorts_rows(),
-        observed("acknowledged", "Acked", IfRoom(5), |row| row.outcomes.acknowledged),
+        observed(ACKNOWLEDGED, "Acked", IfRoom(5), |row| row.outcomes.acknowledged),
         observed("failed", "Got error", IfRoom(3), |row: &Self| row.outcomes.failed).rare(),
         integer("bytes", "Bytes", Verbose(1), |row, _| to_integer(row.sent.bytes)),
         integer("records_per_request", "Records/request", Verbose(2), |row, _| {
@@ -150,6 +155,26 @@ impl Row for ProducedPartitionRow {
 
     fn labels(&self, state: &State) -> Labels {
         Labels::client(self.client).with_topic(self.target.topic, state)
+    }
+}
+
+/// A producer in a topic, in a finished report.
+pub(crate) struct ReportedProducer<'a> {
+    pub(crate) client: ClientName<'a>,
+    pub(crate) status: Status,
+    /// Whether any of its records was acknowledged.
+    pub(crate) has_records: bool,
+}
+
+impl<'a> ReportedRow<'a> for ReportedProducer<'a> {
+    const SECTION: &'static str = ProducerRow::NAME;
+
+    fn read(row: &'a Cells) -> Self {
+        ReportedProducer {
+            client: ClientName::read(row),
+            status: status_of(row),
+            has_records: row.number(ACKNOWLEDGED) > Some(0),
+        }
     }
 }
 

@@ -13,12 +13,14 @@ use kraft_state::{Change, ChangeId, ElectionRound, QuorumNode, QuorumNodeId, Quo
 
 use super::failures;
 use super::table::Table;
+use crate::cell::Cells;
 use crate::columns::{integer, named, problem, report_section, status, text, timestamp, word};
 use crate::menu::Submenu;
+use crate::reported_rows::{ReportedRow, Word};
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
 use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::{InOverview, TableSection};
+use crate::section::{CLUSTER, InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 const CONTROLLER_ID_FIELD: &str = "kraft.controller_id";
@@ -33,6 +35,10 @@ const NODE_ID_FIELDS: [(i16, &str); 6] = [
     (END.key, "kraft.leader_id"),
     (REGISTER.key, CONTROLLER_ID_FIELD),
 ];
+
+// The keys that are read back from a report.
+const NODE: &str = "node";
+const STATE: &str = "state";
 
 /// The number of votes that a node has requested and received.
 #[derive(Clone, Copy, Debug, Default)]
@@ -60,13 +66,13 @@ impl Row for NodeRow {
     const SUBMENU: Option<Submenu> = Some(Submenu::Cluster);
     const OVERVIEW: InOverview = InOverview::SHORT.about_cluster();
     const COLUMNS: &'static [Column<NodeRow>] = &[
-        integer("node", "Node", Main(1), |row, state| {
+        integer(NODE, "Node", Main(1), |row, state| {
             to_integer(state.cluster.quorum_nodes.get(row.id)?.node)
         }),
         status(Main(3)),
         report_section(),
         named("address", "Address", Main(4), |row, _| Some(row.address?.into())),
-        word("state", "State", Main(5), |row, state| {
+        word(STATE, "State", Main(5), |row, state| {
             Some(state.quorum_node_status(row.id).role.name())
         }),
         problem(),
@@ -95,7 +101,7 @@ impl Row for NodeRow {
         integer("pre_votes_granted", "Pre-votes granted", JsonOnly, |row, _| {
             to_integer(row.pre_votes.granted)
         }),
-        named("cluster", "Cluster", Main(2), |row: &Self, state| {
+        named(CLUSTER, "Cluster", Main(2), |row: &Self, state| {
             cluster_of(row.id, state)
         })
         .optional(),
@@ -216,11 +222,47 @@ impl Row for LeaderRow {
         text("filter", "Filter", JsonOnly, |row, _, out| {
             let _ = write!(out.text, "frame.number == {}", row.at.frame);
         }),
-        named("cluster", "Cluster", Main(3), |row: &Self, state| {
+        named(CLUSTER, "Cluster", Main(3), |row: &Self, state| {
             cluster_of(row.reporter?, state)
         })
         .optional(),
     ];
+}
+
+/// A quorum node in a finished report.
+pub(crate) struct ReportedQuorumNode<'a> {
+    pub(crate) id: Option<i64>,
+    pub(crate) cluster: Option<&'a str>,
+    pub(crate) role: Option<QuorumRole>,
+}
+
+impl<'a> ReportedRow<'a> for ReportedQuorumNode<'a> {
+    const SECTION: &'static str = NodeRow::NAME;
+
+    fn read(row: &'a Cells) -> Self {
+        ReportedQuorumNode {
+            id: row.number(NODE),
+            cluster: row.text(CLUSTER),
+            role: QuorumRole::read(row, STATE),
+        }
+    }
+}
+
+impl Word for QuorumRole {
+    const ALL: &'static [Self] = &[
+        Self::Replica,
+        Self::Observer,
+        Self::Voter,
+        Self::Follower,
+        Self::Candidate,
+        Self::Leader,
+        Self::Resigned,
+        Self::Duplicate,
+    ];
+
+    fn word(self) -> &'static str {
+        self.name()
+    }
 }
 
 /// The table `-z kraft,quorum`.

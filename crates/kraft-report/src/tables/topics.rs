@@ -25,6 +25,12 @@ const MAX_LISTED_CLIENTS: usize = 100_000;
 /// The maximum number of batches that wait for a consumer. Many are never consumed during the capture.
 const MAX_UNCONSUMED_BATCHES: usize = 100_000;
 
+// The keys that are read back from a report.
+const PRODUCERS: &str = "producers";
+const CONSUMERS: &str = "consumers";
+const RECORDS_PRODUCED: &str = "records_produced";
+const RECORDS_CONSUMED: &str = "records_consumed";
+const OFFLINE: &str = "offline";
 const UNDER_REPLICATED: &str = "under_replicated";
 
 /// The producers or the consumers of a topic, and their traffic.
@@ -103,11 +109,11 @@ impl Row for TopicRow {
         named("topic", "Topic", Main(1), |row, _| Some(row.topic.into())),
         status(Main(3)),
         report_section(),
-        data("producers", "Producers", Verbose(6), PLAIN_LIST, |row, context| {
+        data(PRODUCERS, "Producers", Verbose(6), PLAIN_LIST, |row, context| {
             row.produced.clients(context)
         }),
         observed(
-            "records_produced",
+            RECORDS_PRODUCED,
             "Records produced",
             IfRoom(1),
             TopicRow::produced_count,
@@ -116,10 +122,10 @@ impl Row for TopicRow {
             Some(row.produced.bytes)
         })
         .sorts_rows(),
-        data("consumers", "Consumers", Verbose(7), PLAIN_LIST, |row, context| {
+        data(CONSUMERS, "Consumers", Verbose(7), PLAIN_LIST, |row, context| {
             row.consumed.clients(context)
         }),
-        observed("records_consumed", "Records consumed", IfRoom(2), |row| {
+        observed(RECORDS_CONSUMED, "Records consumed", IfRoom(2), |row| {
             Some(row.records_consumed)
         }),
         observed("bytes_consumed", "Bytes consumed", Verbose(2), |row| {
@@ -172,7 +178,7 @@ impl Row for TopicRow {
             };
             leaders.iter().map(|id| Cell::Number((*id).into())).collect()
         }),
-        integer("offline", "Offline", IfRoom(4), |row: &Self, state| {
+        integer(OFFLINE, "Offline", IfRoom(4), |row: &Self, state| {
             let (layout, seen_at) = row.layout.as_deref()?;
             (state.now - *seen_at <= METADATA_AGE).then_some(layout.offline.into())
         })
@@ -202,13 +208,13 @@ impl Row for TopicRow {
 
 /// Whether a topic is only listed in Metadata responses, and has no offline partition.
 fn is_unused(topic: &Cells) -> bool {
-    let has_no_clients = ["producers", "consumers"]
+    let has_no_clients = [PRODUCERS, CONSUMERS]
         .iter()
         .all(|key| topic.get(key).is_none_or(|cell| cell.items().is_empty()));
-    let has_no_records = ["records_produced", "records_consumed"]
+    let has_no_records = [RECORDS_PRODUCED, RECORDS_CONSUMED]
         .iter()
         .all(|key| topic.number(key) <= Some(0));
-    has_no_clients && has_no_records && topic.number("offline") <= Some(0)
+    has_no_clients && has_no_records && topic.number(OFFLINE) <= Some(0)
 }
 
 impl TopicRow {

@@ -7,7 +7,7 @@ use kraft_protocol::util::text::truncate_utf8;
 use super::lines::{FAINT, Lines, NORMAL, sanitize, width_of};
 use crate::cell::{Cell, Cells, ColumnType};
 use crate::excerpt::shown_cells;
-use crate::overview::status_of;
+use crate::reported_rows::status_of;
 use crate::section::{ColumnInfo, Shown, TableSection};
 
 /// The width of tables in a pipe.

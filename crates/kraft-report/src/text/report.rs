@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 use std::io;
 
 use anstyle::AnsiColor::{Green, Red, Yellow};
-use kraft_diagnosis::{ComponentKind, Status};
+use kraft_diagnosis::ComponentKind;
 use kraft_state::Frontend;
 
 use super::layout::{TABLE_WIDTH, TextTable};
@@ -15,7 +15,9 @@ use crate::events::{EVENTS_TABLE, Event, Importance, ShownEvent, split_by_import
 use crate::headline::Headline;
 use crate::menu::{self, Submenu};
 use crate::overview::{MAX_OVERVIEW_ROWS, OverviewSection};
-use crate::tables::clients::format_requests;
+use crate::participants::WorkingCount;
+use crate::reported_rows::ReportedRow;
+use crate::tables::clients::ReportedClient;
 use crate::{NotReadReason, Report, Verdict};
 
 /// The maximum number of entries in each list on a terminal.
@@ -246,33 +248,19 @@ impl Report {
     /// Says what the verdict rests on: `Seen working: several brokers, 1 group, 3 producers.`
     pub(crate) fn seen_working(&self) -> String {
         let kinds = [
-            (ComponentKind::Quorum, "quorum", None),
-            (ComponentKind::Broker, "broker", None),
-            (ComponentKind::Group, "group", None),
-            (ComponentKind::Producer, "producer", Some("producers")),
-            (ComponentKind::Reader, "consumer", Some("consumers")),
+            (ComponentKind::Quorum, "quorum"),
+            (ComponentKind::Broker, "broker"),
+            (ComponentKind::Group, "group"),
+            (ComponentKind::Producer, "producer"),
+            (ComponentKind::Reader, "consumer"),
         ];
         let mut parts = Vec::new();
-        for (kind, singular, table) in kinds {
-            let statuses = self.components.get(&kind).into_iter().flatten();
-            let mut count: u64 = statuses
-                .filter(|(status, _)| **status >= Status::Resolved)
-                .map(|(_, count)| count)
-                .sum();
-            if kind == ComponentKind::Group {
-                let groups = self.presence(["group", "cluster"]);
-                let gone = groups.values().filter(|is_present| !**is_present).count();
-                count = count.saturating_sub(gone as u64);
-            }
-            // A producer or consumer has one component for each partition, so cap the count at the number of clients.
-            if let Some(table) = table {
-                count = count.min(self.count_working_clients(table));
-            }
+        for (kind, singular) in kinds {
+            let WorkingCount { count, is_partial } = self.count_working(kind);
             if kind == ComponentKind::Broker && count > 0 {
                 // Only those are counted whose traffic with a controller is captured, which may be any part of the cluster.
                 parts.push(if count == 1 { "a broker" } else { "several brokers" }.to_owned());
             } else if count > 0 {
-                let is_partial = table.is_some_and(|table| self.omitted_rows_of(table) > 0);
                 let at_least = if is_partial { "at least " } else { "" };
                 parts.push(format!("{at_least}{}", pluralize(count, singular)));
             }
@@ -523,7 +511,7 @@ impl<'a> ReportWriter<'a> {
                 let place = self.place_of_table(section.layout.table, layout.submenu, layout.title);
                 lines.paragraph(FAINT, INDENT, &format!("{rows}: {place}"));
             }
-            if layout.name == "clients" && !self.is_brief {
+            if layout.name == ReportedClient::SECTION && !self.is_brief {
                 add_requests_by_api(&section.rows, &mut lines);
             }
         }
@@ -654,10 +642,10 @@ impl Event {
 fn add_requests_by_api(clients: &[&Cells], lines: &mut Lines) {
     lines.blank_line();
     lines.line(BOLD, "Requests by API");
-    for client in clients {
-        let name = Vec::from_iter(client.text("client").into_iter().chain(client.text("address"))).join("@");
-        let requests = client.get("requests_by_api").map(|apis| format_requests(apis.items()));
-        lines.paragraph(NORMAL, "  - ", &format!("{name}: {}", requests.unwrap_or_default()));
+    for row in clients {
+        let client = ReportedClient::read(row);
+        let name = Vec::from_iter(client.id.into_iter().chain(client.address)).join("@");
+        lines.paragraph(NORMAL, "  - ", &format!("{name}: {}", client.describe_requests()));
     }
 }
 
