@@ -92,16 +92,27 @@ impl Report {
     }
 
     fn add_title(&self, name: &str, title: &str, is_empty: bool, lines: &mut Lines) {
-        let is_analysis_off = self.has_not_read(&[NotReadReason::AnalysisOff]);
-        let line = match (is_empty, &self.narrowed_to) {
-            (false, _) => title.to_owned(),
-            (true, _) if is_analysis_off || self.omitted_rows_of(name) > 0 => format!("{title}: unknown"),
-            (true, _) if !self.not_read.is_empty() => format!("{title}: none in the traffic that could be read"),
-            (true, None) => format!("{title}: none in this capture"),
-            (true, Some(names)) => format!("{title}: none for {names}"),
+        let line = if is_empty {
+            format!("{title}: {}", self.describe_absence(name))
+        } else {
+            title.to_owned()
         };
         lines.blank_line();
         lines.line(BOLD, &line);
+    }
+
+    /// Says what it means that a section has no rows.
+    fn describe_absence(&self, section: &str) -> String {
+        if self.has_not_read(&[NotReadReason::AnalysisOff]) || self.omitted_rows_of(section) > 0 {
+            return "unknown".to_owned();
+        }
+        if !self.not_read.is_empty() {
+            return "none in the traffic that could be read".to_owned();
+        }
+        match &self.narrowed_to {
+            Some(names) => format!("none for {names}"),
+            None => "none in this capture".to_owned(),
+        }
     }
 
     /// Adds all events. There may be thousands, so they are written to `out` one by one. The last event remains in
