@@ -4,10 +4,9 @@ use std::net::IpAddr;
 
 use kraft_protocol::util::{Cache, TimeDelta, Timestamp};
 
+use super::dns_record::{HEADER_LENGTH, ResourceRecord, TYPE_A, TYPE_AAAA, TYPE_AND_CLASS_LENGTH};
 use super::relay::MessageHash;
 
-/// The length of the DNS header in bytes.
-const HEADER_LENGTH: usize = 12;
 /// The maximum length of a name in bytes.
 const MAX_NAME_LENGTH: usize = 255;
 
@@ -15,11 +14,6 @@ const MAX_NAME_LENGTH: usize = 255;
 const NOERROR: u8 = 0;
 /// The response code for a name that does not exist.
 const NXDOMAIN: u8 = 3;
-
-/// The query type for an IPv4 address.
-const TYPE_A: [u8; 2] = [0, 1];
-/// The query type for an IPv6 address.
-const TYPE_AAAA: [u8; 2] = [0, 28];
 
 /// The meaning of a DNS message for its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -67,7 +61,7 @@ impl DnsMessage {
             name.extend(label.iter().map(u8::to_ascii_lowercase));
         }
 
-        let query_type = *rest.first_chunk()?;
+        let query_type = u16::from_be_bytes(*rest.first_chunk()?);
         if ![TYPE_A, TYPE_AAAA].contains(&query_type) || name.len() > MAX_NAME_LENGTH {
             return None;
         }
@@ -86,36 +80,21 @@ impl DnsMessage {
         };
 
         let mut addresses = Vec::new();
-        // The type and the class end the question.
-        let mut answers = rest.get(4..).unwrap_or_default();
+        let mut answers = rest.get(TYPE_AND_CLASS_LENGTH..).unwrap_or_default();
         for _ in 0..u16::from_be_bytes([header[6], header[7]]) {
-            match next_record(&mut answers) {
-                Some((TYPE_A, data)) => addresses.extend(<[u8; 4]>::try_from(data).map(IpAddr::from)),
-                Some((TYPE_AAAA, data)) => addresses.extend(<[u8; 16]>::try_from(data).map(IpAddr::from)),
-                Some(_) => {}
-                None => break,
+            let Some(record) = ResourceRecord::parse(answers) else {
+                break;
+            };
+            let data = &answers[record.data.clone()];
+            match record.record_type {
+                TYPE_A => addresses.extend(<[u8; 4]>::try_from(data).map(IpAddr::from)),
+                TYPE_AAAA => addresses.extend(<[u8; 16]>::try_from(data).map(IpAddr::from)),
+                _ => {}
             }
+            answers = &answers[record.data.end..];
         }
         Some(DnsMessage { name, kind, addresses })
     }
-}
-
-/// Takes the type and the data of the next resource record. Returns `None` if it is cut off.
-fn next_record<'a>(bytes: &mut &'a [u8]) -> Option<([u8; 2], &'a [u8])> {
-    // A name ends with an empty label, or with a pointer of two bytes.
-    let mut offset = 0;
-    let name_length = loop {
-        match *bytes.get(offset)? {
-            0 => break offset + 1,
-            0xc0.. => break offset + 2,
-            length => offset += 1 + usize::from(length),
-        }
-    };
-    let (&[type_high, type_low, .., length_high, length_low], rest) =
-        bytes.get(name_length..)?.split_first_chunk::<10>()?;
-    let (data, rest) = rest.split_at_checked(u16::from_be_bytes([length_high, length_low]).into())?;
-    *bytes = rest;
-    Some(([type_high, type_low], data))
 }
 
 /// A queried name, and then each name that it may be with a search domain: `a.b.c`, `a.b` and `a`.

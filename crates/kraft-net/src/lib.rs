@@ -5,11 +5,10 @@
 
 #![forbid(unsafe_code)]
 
-mod certificate;
 mod clock;
 mod correlation;
-mod decryption;
 mod dns;
+pub mod dns_record;
 mod framing;
 mod gaps;
 mod half_stream;
@@ -31,13 +30,9 @@ mod tcp_timing;
 mod tcp_tracker;
 pub mod thresholds;
 pub mod tls;
-mod tls_probe;
-mod tls_session;
 
-pub use certificate::Certificate;
 pub use clock::{CaptureClock, MAX_DISORDER};
 pub use correlation::{CorrelationIdPrefix, Exchange, InFlightRequests, api_waits_for_group};
-pub use decryption::{DecryptionFailure, DecryptionOutcome};
 pub use dns::{DnsKind, DnsMessage, RecentDnsMessages, without_search_domains};
 pub use framing::{
     ExpectedPdus, ForeignProtocol, Framer, MAX_API_KEY, MAX_SIZE, PduLength, PduProgress, SIZE_PREFIX_LENGTH, Segment,
@@ -61,5 +56,6 @@ pub use tcp::{
     IDLE_THRESHOLD, IpHeader, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, TcpHeader, WindowScale, seen,
 };
 pub use tcp_timing::{RttEstimator, SegmentStats, StallCause, StallFrames, TcpStall, TcpTiming, TimedSegment};
-pub use tls_probe::TlsProbe;
-pub use tls_session::{DecryptionStatus, MAX_SHORT_RECORD, TlsSession};
+pub use tls::{
+    Certificate, DecryptionFailure, DecryptionOutcome, DecryptionStatus, MAX_SHORT_RECORD, TlsProbe, TlsSession,
+};

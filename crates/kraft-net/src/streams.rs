@@ -15,7 +15,6 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use foldhash::HashMap;
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, NumberedList, TimeDelta, Timestamp};
 
-use super::decryption::DecryptionOutcome;
 use super::gaps::StreamGaps;
 use super::half_stream::PayloadKind;
 use super::icmp::QuotedSegment;
@@ -25,6 +24,7 @@ use super::recognize::Side;
 use super::route::Route;
 use super::tcp::{TcpEvent, TcpFrame, TcpHeader, WindowScale};
 use super::tcp_tracker::{SeqAnalysis, TcpTracker};
+use super::tls::DecryptionOutcome;
 
 /// If a retransmission would have the same header, a repeated segment is only a duplicate within this time.
 const DUPLICATE_WINDOW: TimeDelta = TimeDelta::from_millis(3);

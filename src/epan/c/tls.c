@@ -1,7 +1,7 @@
 /*
  * Reads the TLS records of connections to Kafka's ports before Wireshark's TLS dissector does. Wireshark's tap for TLS
- * only has decrypted records, and comes too late to add findings to a frame. crates/kraft-net/src/tls.rs explains what the records
- * reveal.
+ * only has decrypted records, and comes too late to add findings to a frame. crates/kraft-net/src/tls/handshake.rs explains
+ * what the records reveal.
  */
 #include "parts.h"
 

@@ -1,29 +1,8 @@
 //! Keeps the structure and the dates of a certificate, a distinguished name or an OCSP response, and replaces the names in
 //! it. Keys, serial numbers, key ids and signatures become zeros. Sources: X.690 and RFC 5280.
 
+use kraft_net::tls::der::{DerHeader, tag};
 use kraft_protocol::redact::{CleanCopy, FILLER, Pseudonyms, TextKind};
-
-mod tag {
-    pub(super) const BOOLEAN: u8 = 0x01;
-    pub(super) const INTEGER: u8 = 0x02;
-    pub(super) const BIT_STRING: u8 = 0x03;
-    pub(super) const OCTET_STRING: u8 = 0x04;
-    pub(super) const OBJECT_ID: u8 = 0x06;
-    pub(super) const UTF8_STRING: u8 = 0x0c;
-    pub(super) const PRINTABLE_STRING: u8 = 0x13;
-    pub(super) const TELETEX_STRING: u8 = 0x14;
-    pub(super) const IA5_STRING: u8 = 0x16;
-    pub(super) const UTC_TIME: u8 = 0x17;
-    pub(super) const GENERALIZED_TIME: u8 = 0x18;
-    pub(super) const SEQUENCE: u8 = 0x30;
-    pub(super) const EMAIL_ADDRESS: u8 = 0x81;
-    pub(super) const DNS_NAME: u8 = 0x82;
-    pub(super) const URI: u8 = 0x86;
-    pub(super) const IP_ADDRESS: u8 = 0x87;
-    pub(super) const VERSION: u8 = 0xa0;
-    /// The bit of a value that consists of other values.
-    pub(super) const CONSTRUCTED: u8 = 0x20;
-}
 
 /// The starts of the object ids that standards define. Others may have the number of a company, or of one of its servers.
 const STANDARD_IDS: [&[u8]; 8] = [
@@ -45,22 +24,17 @@ pub(super) fn clean(values: &mut CleanCopy, pseudonyms: &mut Pseudonyms) {
     clean_at_depth(values, pseudonyms, 0);
 }
 
-/// The tag, the length of the header, and the length of the content of the first value.
-fn header(bytes: &[u8]) -> Option<(u8, usize, usize)> {
-    match *bytes {
-        [tag, length @ 0..=0x7f, ..] => Some((tag, 2, length.into())),
-        [tag, 0x81, length, ..] => Some((tag, 3, length.into())),
-        [tag, 0x82, high, low, ..] => Some((tag, 4, u16::from_be_bytes([high, low]).into())),
-        _ => None,
-    }
-}
-
 fn clean_at_depth(values: &mut CleanCopy, pseudonyms: &mut Pseudonyms, depth: u32) {
     let mut at = 0;
-    while let Some((tag, header_length, length)) = values.source.get(at..).and_then(header) {
-        values.keep(at..at + header_length);
-        let mut content = values.part(at + header_length..at + header_length + length);
-        at += header_length + length;
+    while let Some(header) = values.source.get(at..).and_then(DerHeader::parse) {
+        let DerHeader {
+            tag,
+            content_length: length,
+            ..
+        } = header;
+        values.keep(at..at + header.length);
+        let mut content = values.part(at + header.length..at + header.value_length());
+        at += header.value_length();
         match (tag, content.source) {
             (tag::VERSION, [tag::INTEGER, 1, _]) => content.keep(0..length),
             _ if depth >= MAX_DEPTH => {}
@@ -80,9 +54,12 @@ fn clean_at_depth(values: &mut CleanCopy, pseudonyms: &mut Pseudonyms, depth: u3
 
 /// Whether the content of a string is DER again, as that of an extension and an RSA key is. Wireshark expects it to stay so.
 fn is_one_value(bytes: &[u8]) -> bool {
-    header(bytes).is_some_and(|(tag, header_length, length)| {
-        let is_usual = matches!(tag, tag::SEQUENCE | tag::INTEGER..=tag::OBJECT_ID | tag::IA5_STRING);
-        is_usual && header_length + length == bytes.len()
+    DerHeader::parse(bytes).is_some_and(|header| {
+        let is_usual = matches!(
+            header.tag,
+            tag::SEQUENCE | tag::INTEGER..=tag::OBJECT_ID | tag::IA5_STRING
+        );
+        is_usual && header.value_length() == bytes.len()
     })
 }
 

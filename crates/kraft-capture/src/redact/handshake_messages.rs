@@ -3,25 +3,16 @@
 //! Zeros replace all other bytes, because filler would be an invalid length for Wireshark. Sources: RFC 5246, RFC 5077
 //! (tickets), RFC 6066 (extensions), RFC 8422 (curves) and RFC 8446.
 
-use kraft_net::tls::handshake_type;
+use kraft_net::tls::{big_endian, extension_type, handshake_type};
 use kraft_protocol::redact::{CleanCopy, Pseudonyms, TextKind};
 
 use super::der;
 use crate::tls::rename_handshake;
 
-const ENCRYPTED_EXTENSIONS: u8 = 8;
-const CERTIFICATE: u8 = 11;
-const SERVER_KEY_EXCHANGE: u8 = 12;
-const CERTIFICATE_REQUEST: u8 = 13;
-const CERTIFICATE_VERIFY: u8 = 15;
-const CERTIFICATE_STATUS: u8 = 22;
-const KEY_UPDATE: u8 = 24;
-const COMPRESSED_CERTIFICATE: u8 = 25;
-
 /// The algorithm and the length that precede a signature.
 const SIGNATURE_HEADER_LENGTH: usize = 4;
 
-/// A cursor over the fields of a message or a vector. It may be cut off anywhere.
+/// A cursor that copies the fields of a message or a vector. It also enters those that are cut off.
 struct Fields<'a> {
     copy: CleanCopy<'a>,
     at: usize,
@@ -53,7 +44,7 @@ impl Fields<'_> {
     fn number(&mut self, size: usize) -> Option<usize> {
         let bytes = self.copy.source.get(self.at..self.at + size)?;
         self.keep(size);
-        Some(bytes.iter().fold(0, |number, byte| number << 8 | usize::from(*byte)))
+        Some(big_endian(bytes))
     }
 
     /// Copies the length of a vector, and returns its content.
@@ -71,13 +62,9 @@ impl Fields<'_> {
 }
 
 /// Cleans the captured part of the body of a message of `length` bytes.
-pub(super) fn clean_body(kind: u8, length: u16, copy: CleanCopy, pseudonyms: &mut Pseudonyms) {
+pub(super) fn clean_body(kind: u8, length: usize, copy: CleanCopy, pseudonyms: &mut Pseudonyms) {
     copy.clean.fill(0);
-    let mut body = Fields {
-        copy,
-        at: 0,
-        length: length.into(),
-    };
+    let mut body = Fields { copy, at: 0, length };
     clean_fields(kind, &mut body, pseudonyms);
 }
 
@@ -88,18 +75,18 @@ fn clean_fields(kind: u8, body: &mut Fields, pseudonyms: &mut Pseudonyms) -> Opt
         handshake_type::NEW_SESSION_TICKET => put_ticket_length(body),
         // The length of the key has one byte or two.
         handshake_type::CLIENT_KEY_EXCHANGE => body.keep(2),
-        ENCRYPTED_EXTENSIONS => clean_extensions(body, pseudonyms)?,
-        CERTIFICATE => clean_certificates(body, pseudonyms)?,
-        SERVER_KEY_EXCHANGE => keep_key_lengths(body)?,
-        CERTIFICATE_REQUEST => clean_certificate_request(body, pseudonyms)?,
-        CERTIFICATE_VERIFY => body.keep(SIGNATURE_HEADER_LENGTH),
-        CERTIFICATE_STATUS => {
+        handshake_type::ENCRYPTED_EXTENSIONS => clean_extensions(body, pseudonyms)?,
+        handshake_type::CERTIFICATE => clean_certificates(body, pseudonyms)?,
+        handshake_type::SERVER_KEY_EXCHANGE => keep_key_lengths(body)?,
+        handshake_type::CERTIFICATE_REQUEST => clean_certificate_request(body, pseudonyms)?,
+        handshake_type::CERTIFICATE_VERIFY => body.keep(SIGNATURE_HEADER_LENGTH),
+        handshake_type::CERTIFICATE_STATUS => {
             body.keep(1);
             der::clean(&mut body.vector(3)?.copy, pseudonyms);
         }
-        KEY_UPDATE => body.keep(1),
+        handshake_type::KEY_UPDATE => body.keep(1),
         // Without its algorithm, nobody tries to decompress the zeros.
-        COMPRESSED_CERTIFICATE => {
+        handshake_type::COMPRESSED_CERTIFICATE => {
             body.take(2);
             body.keep(6);
         }
@@ -138,13 +125,9 @@ fn clean_hello(kind: u8, hello: &mut Fields, pseudonyms: &mut Pseudonyms) -> Opt
 
 /// Cleans the list of extensions that comes next.
 fn clean_extensions(message: &mut Fields, pseudonyms: &mut Pseudonyms) -> Option<()> {
-    const SERVER_NAME: usize = 0;
-    const ALPN: usize = 16;
-    const PADDING: usize = 21;
-    const SESSION_TICKET: usize = 35;
-    const PRE_SHARED_KEY: usize = 41;
-    const CERTIFICATE_AUTHORITIES: usize = 47;
-    /// Those with nothing but versions, algorithms, limits, and keys for a single connection.
+    use extension_type::{ALPN, CERTIFICATE_AUTHORITIES, PADDING, PRE_SHARED_KEY, SERVER_NAME, SESSION_TICKET};
+
+    /// The extensions with nothing but versions, algorithms, limits, and keys for a single connection.
     const PARAMETERS: [usize; 14] = [1, 10, 11, 13, 15, 19, 20, 27, 28, 42, 43, 45, 50, 51];
     /// `status_request`, its second version, and `renegotiation_info`. Short ones have only a type and empty lists.
     const USUALLY_EMPTY: [usize; 3] = [5, 17, 0xff01];

@@ -3,10 +3,12 @@
 
 use kraft_protocol::util::Timestamp;
 
-use super::framing::{MAX_SIZE, PduLength, Segment};
-use super::recognize::Side;
-use super::tcp::TcpHeader;
-use super::tls::{TlsEvent, TlsReader, record_length, starts_with_record};
+use super::event::TlsEvent;
+use super::reader::TlsReader;
+use super::record::{record_length, starts_with_record};
+use crate::framing::{MAX_SIZE, PduLength, Segment};
+use crate::recognize::Side;
+use crate::tcp::TcpHeader;
 
 /// Reads TLS records from TCP segments that are complete and in order. Arrays are indexed by the sending [`Side`].
 #[derive(Debug, Default)]

@@ -9,6 +9,8 @@ use std::ops::Range;
 
 use time::{Date, Month, Time};
 
+use super::der::{DerReader, DerValue, tag};
+
 /// The fields of an X.509 certificate that can explain a failed handshake.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificate {
@@ -21,24 +23,12 @@ pub struct Certificate {
 /// The maximum length of [`Certificate::names`].
 const MAX_NAMES: usize = 50;
 
-/// The DER tags of the structures that are parsed.
-mod tag {
-    pub(crate) const OCTET_STRING: u8 = 0x04;
-    pub(crate) const OBJECT_ID: u8 = 0x06;
-    pub(crate) const UTC_TIME: u8 = 0x17;
-    pub(crate) const GENERALIZED_TIME: u8 = 0x18;
-    pub(crate) const SEQUENCE: u8 = 0x30;
-    pub(crate) const VERSION: u8 = 0xa0;
-    pub(crate) const EXTENSIONS: u8 = 0xa3;
-    pub(crate) const DNS_NAME: u8 = 0x82;
-}
-
 /// The object id of the `subjectAltName` extension, 2.5.29.17.
 const SUBJECT_ALT_NAME: &[u8] = &[0x55, 0x1d, 0x11];
 
 impl Certificate {
     /// Parses a DER-encoded certificate. Returns `None` if its validity period is missing or malformed.
-    pub(crate) fn parse(der: &[u8]) -> Option<Certificate> {
+    pub(super) fn parse(der: &[u8]) -> Option<Certificate> {
         let mut certificate = DerReader(der).enter(tag::SEQUENCE)?;
         let mut fields = certificate.enter(tag::SEQUENCE)?;
         if fields.0.first() == Some(&tag::VERSION) {
@@ -91,7 +81,7 @@ fn parse_alt_names(extensions: &[u8]) -> Option<Vec<Box<str>>> {
 
 /// Converts bytes to a host name. Returns `None` for a wrong length or for any character that a host name cannot
 /// contain, because the name is shown to the user.
-pub(crate) fn parse_host_name(bytes: &[u8]) -> Option<Box<str>> {
+pub(super) fn parse_host_name(bytes: &[u8]) -> Option<Box<str>> {
     const MAX_LENGTH: usize = 253;
     let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b".-_*".contains(byte);
     if bytes.is_empty() || bytes.len() > MAX_LENGTH || !bytes.iter().all(is_allowed) {
@@ -118,49 +108,6 @@ fn parse_time(value: DerValue) -> Option<i64> {
     let date = Date::from_calendar_date(year, month, two_digits(2)?).ok()?;
     let time = Time::from_hms(two_digits(4)?, two_digits(6)?, two_digits(8)?).ok()?;
     Some(date.with_time(time).assume_utc().unix_timestamp())
-}
-
-/// A DER value, without its length.
-#[derive(Clone, Copy)]
-struct DerValue<'a> {
-    tag: u8,
-    content: &'a [u8],
-}
-
-/// Iterates over consecutive DER values (X.690). The iteration ends at the first malformed one.
-struct DerReader<'a>(&'a [u8]);
-
-impl<'a> DerReader<'a> {
-    /// Consumes the next value and returns a reader for its content. Returns `None` if it has another tag.
-    fn enter(&mut self, tag: u8) -> Option<DerReader<'a>> {
-        let value = self.next()?;
-        if value.tag == tag {
-            Some(DerReader(value.content))
-        } else {
-            None
-        }
-    }
-}
-
-impl<'a> Iterator for DerReader<'a> {
-    type Item = DerValue<'a>;
-
-    fn next(&mut self) -> Option<DerValue<'a>> {
-        let (&[tag, length_byte], rest) = self.0.split_first_chunk()?;
-        // A length up to 127 fits into one byte. Otherwise, that byte holds the number of length bytes that follow.
-        let (length, rest) = match length_byte {
-            0..=0x7f => (usize::from(length_byte), rest),
-            0x81..=0x83 => {
-                let (bytes, rest) = rest.split_at_checked(usize::from(length_byte - 0x80))?;
-                let length = bytes.iter().fold(0, |length, byte| length << 8 | usize::from(*byte));
-                (length, rest)
-            }
-            _ => return None,
-        };
-        let (content, rest) = rest.split_at_checked(length)?;
-        self.0 = rest;
-        Some(DerValue { tag, content })
-    }
 }
 
 #[cfg(test)]
