@@ -6,7 +6,7 @@ use kraft_net::QuotedSegment;
 use kraft_protocol::redact::{CleanCopy, Pseudonyms};
 use pcap_file::DataLink;
 
-use crate::layers::{GENEVE_PORT, GRE_PORT, Layer, ether_type};
+use crate::layers::{GENEVE_PORT, GRE_PORT, GreHeader, Layer, NflogAttribute, ether_type};
 
 /// Cleans the header of a layer, which is all of `header`.
 pub(super) fn clean(layer: Layer, header: &mut CleanCopy, pseudonyms: &mut Pseudonyms) {
@@ -75,39 +75,23 @@ fn clean_udp(header: &mut CleanCopy) {
 
 /// Clears the checksum of a GRE header, and the addresses in its source routes (RFC 1701).
 fn clean_gre(header: &mut CleanCopy) {
-    const CHECKSUM: u8 = 0x80;
-    const ROUTING: u8 = 0x40;
-    /// The flags of the key and of the sequence number, which have four bytes each.
-    const OTHER_FIELDS: u8 = 0x30;
-
-    let flags = header.source.first().copied().unwrap_or(0);
-    if flags & CHECKSUM != 0 {
-        header.put(4, &[0, 0]);
+    let Ok(gre) = GreHeader::parse(header.source) else {
+        return header.skip(GreHeader::CHECKSUM.start).clean.fill(0);
+    };
+    if gre.has_checksum() {
+        header.part(GreHeader::CHECKSUM).clean.fill(0);
     }
-    if flags & ROUTING == 0 {
-        return;
-    }
-    let mut at = 8 + 4 * (flags & OTHER_FIELDS).count_ones() as usize;
-    while let Some(&[_, _, _, length @ 1..=u8::MAX, ..]) = header.source.get(at..) {
-        let end = at + 4 + usize::from(length);
-        header.part(at + 4..end).clean.fill(0);
-        at = end;
+    for addresses in gre.source_routes {
+        header.part(addresses).clean.fill(0);
     }
 }
 
 /// Clears the attributes that netfilter has logged before a packet. They include its MAC header and the prefix of its rule.
 fn clear_nflog_attributes(header: &mut CleanCopy) {
-    let is_big_endian = header.source.get(6) == Some(&0);
-    let mut at = 4;
-    while let Some(&[first, second, ..]) = header.source.get(at..) {
-        let length = if is_big_endian {
-            [first, second]
-        } else {
-            [second, first]
-        };
-        let end = at + usize::from(u16::from_be_bytes(length)).next_multiple_of(4).max(4);
-        header.part(at + 4..end).clean.fill(0);
-        at = end;
+    let mut at = NflogAttribute::FIRST_AT;
+    while let Ok(attribute) = NflogAttribute::parse(header.source, at) {
+        at = attribute.next_at();
+        header.part(attribute.value.start..at).clean.fill(0);
     }
 }
 
