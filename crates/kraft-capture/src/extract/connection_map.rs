@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use foldhash::{HashMap, HashSet};
 use kraft_analysis::{Dissection, Pdu, topic_ids};
-use kraft_net::{DnsKind, DnsMessage, Side, without_search_domains};
+use kraft_net::{DnsMessage, Side};
 use kraft_protocol::bytes::{StructView, Tape};
 use kraft_protocol::decode::sasl::{TokenInfo, token_info};
 use kraft_protocol::util::{Cache, Endpoint, Name, NameTable};
@@ -14,6 +14,7 @@ use kraft_report::TappedPdu;
 use kraft_state::State;
 use kraft_state::facts::{ClientKey, metadata};
 
+use super::lookups::Lookups;
 use crate::dissect::FrameContent;
 use crate::redact::FlowId;
 
@@ -35,15 +36,7 @@ pub(crate) struct ConnectionMap {
     fragments: Vec<(u32, u32)>,
     /// The connections from each host to each server.
     paths: HashMap<(IpAddr, SocketAddr), Vec<u32>>,
-    /// A stream index for the DNS messages of each host about each name, so that they can be selected like a connection.
-    /// These indexes count down from `u32::MAX`.
-    lookups: HashMap<(IpAddr, Vec<u8>), u32>,
-    /// The names that DNS has resolved to each address.
-    resolved: HashMap<IpAddr, HashSet<Vec<u8>>>,
-    /// The name that was resolved to each address last, until a connection to that address begins.
-    unused_answers: HashMap<IpAddr, Vec<u8>>,
-    /// The name that was resolved just before each connection, if there is one.
-    looked_up: HashMap<u32, Vec<u8>>,
+    lookups: Lookups,
     /// The connections with a PDU.
     dissected: HashSet<u32>,
     /// The index of the newest connection.
@@ -72,8 +65,7 @@ impl ConnectionMap {
                 let stream = flow.stream;
                 if self.newest < Some(stream) {
                     self.newest = Some(stream);
-                    let name = self.unused_answers.remove(&server.ip());
-                    self.looked_up.extend(name.map(|name| (stream, name)));
+                    self.lookups.add_connection(stream, server.ip());
                     self.paths.entry((client, server)).or_default().push(stream);
                 }
                 self.set_flow(frame, flow);
@@ -83,21 +75,11 @@ impl ConnectionMap {
     }
 
     /// Notes the lookup that a DNS message belongs to.
-    pub(crate) fn add_dns(&mut self, frame: u32, bytes: &[u8], [sender, receiver]: [IpAddr; 2]) {
+    pub(crate) fn add_dns(&mut self, frame: u32, bytes: &[u8], hosts: [IpAddr; 2]) {
         let Some(message) = DnsMessage::parse(bytes) else {
             return;
         };
-        let querier = if message.kind == DnsKind::Query {
-            sender
-        } else {
-            receiver
-        };
-        for address in message.addresses {
-            self.resolved.entry(address).or_default().insert(message.name.clone());
-            self.unused_answers.insert(address, message.name.clone());
-        }
-        let unused = u32::MAX - self.lookups.len() as u32;
-        let stream = *self.lookups.entry((querier, message.name)).or_insert(unused);
+        let stream = self.lookups.add_message(message, hosts);
         self.set_flow(
             frame,
             FlowId {
@@ -236,12 +218,7 @@ impl ConnectionMap {
     /// Selects the lookups of some lowercase names, with any search domain, by the hosts of the selected connections.
     pub(crate) fn add_lookups(&self, selected: &mut StreamSet, names: &HashSet<Vec<u8>>) {
         let hosts = self.client_hosts(selected);
-        for ((querier, name), stream) in &self.lookups {
-            let is_of_host = querier.is_loopback() || hosts.contains(querier);
-            if is_of_host && without_search_domains(name).any(|name| names.contains(name)) {
-                selected.insert(*stream);
-            }
-        }
+        selected.extend(self.lookups.streams_of(&hosts, names));
     }
 
     /// The client's host and the server of each of some connections.
@@ -256,14 +233,13 @@ impl ConnectionMap {
         self.ends_of(selected).map(|(host, _)| host).collect()
     }
 
-    /// The lowercase names that DNS has resolved to the servers of some connections. If an address has several, as that of a
-    /// shared load balancer does, only those count that were looked up just before one of the connections.
+    /// The lowercase names that DNS has resolved to the servers of some connections.
     pub(crate) fn names_of_servers(&self, selected: &StreamSet) -> Vec<Vec<u8>> {
         let servers = HashSet::from_iter(self.ends_of(selected).map(|(_, server)| server.ip()));
-        let names = servers.iter().filter_map(|server| self.resolved.get(server));
-        let only_names = names.filter(|names| names.len() == 1).flatten();
-        let used_names = selected.iter().filter_map(|stream| self.looked_up.get(stream));
-        only_names.chain(used_names).cloned().collect()
+        let names = servers
+            .into_iter()
+            .flat_map(|server| self.lookups.names_of(server, selected));
+        names.collect()
     }
 
     /// Selects the connections from some hosts to the servers that are Kafka's, or to which the host has sent a PDU.

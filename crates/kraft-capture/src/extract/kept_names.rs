@@ -37,7 +37,8 @@ impl PduObserver for NameCollector {
         }
         let state = analysis.state();
         let session = &state.connection(pdu.connection).session;
-        if let (Some(user), None, true) = (session.user, session.sasl_turn, is_success(dissection, pdu, tape)) {
+        let Some(user) = session.user else { return };
+        if session.sasl_turn.is_none() && is_success(dissection, pdu, tape) {
             self.0.keep(&String::from_utf8_lossy(&state.names.bytes(user)));
         }
     }

@@ -7,35 +7,33 @@
 mod comparison;
 mod connection_map;
 mod kept_names;
+mod lookups;
+mod planner;
 mod replay;
 mod selection;
 mod widening;
 mod writer;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, ErrorKind, Write};
-use std::net::IpAddr;
+use std::io::{self, Write};
 use std::ops::ControlFlow;
 
-use foldhash::HashMap;
-use kraft_analysis::{Analysis, AnalysisOptions, Dissection, Pdu};
-use kraft_protocol::bytes::Tape;
-use kraft_protocol::decode::RecordsWanted;
-use kraft_protocol::redact::Pseudonyms;
-use kraft_report::{Entry, Narrowing, Report, TappedPdu, UnfilteredTap};
+use kraft_analysis::AnalysisOptions;
+use kraft_report::{Entry, Report};
 
 use self::comparison::Comparison;
-use self::connection_map::ConnectionMap;
 pub(crate) use self::kept_names::NameCollector;
-use self::replay::{FrameSelection, Replay, fingerprint};
+pub(crate) use self::planner::ExtractPlanner;
+pub(crate) use self::replay::require_unbroken;
+use self::replay::{FrameSelection, Replay};
+pub use self::selection::ExtractTarget;
 use self::widening::FrameSelector;
 use self::writer::PacketWriter;
-use super::dissect::{FrameContent, PduObserver, PduSink};
+use super::dissect::PduSink;
 use super::merge::CaptureSource;
 use super::packet::Packet;
 use super::pipeline::{Pipeline, ProgressHandler};
 use super::redact::{FrameCleaner, Redactor};
-use super::tls::SecretsId;
 
 const ANONYMOUS_COMMENT: &str = "This is an extract by kraftshark. Its records and credentials are overwritten, and its names \
                                  and addresses are made up. Lengths and times are real.";
@@ -43,19 +41,6 @@ const NAMED_COMMENT: &str = "This is an extract by kraftshark. Its records and c
                              text is made up. Names, addresses, lengths and times are real.";
 const COPIED_COMMENT: &str =
     "This is an extract by kraftshark. Its packets are copied, with their records and credentials.";
-
-/// The part of a capture that [`Reader::extract`](crate::Reader::extract) keeps.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ExtractTarget {
-    /// The problem with this [number](Entry::number).
-    Problem(u32),
-    /// The warning with this [number](Entry::number).
-    Warning(u32),
-    /// Some clients, groups or topics.
-    Names(Narrowing),
-    /// All of Kafka's traffic, or all frames if [payloads are kept](crate::Reader::keep_payloads).
-    All,
-}
 
 /// The result of [`Reader::extract`](crate::Reader::extract).
 #[derive(Clone, Debug)]
@@ -98,74 +83,6 @@ impl Extract {
         let mut sentences = comparison.changed_entries(&self.problems);
         sentences.extend(comparison.new_unread_parts());
         sentences
-    }
-}
-
-/// The observer of the first pass.
-#[derive(Default)]
-pub(crate) struct ExtractPlanner {
-    tap: UnfilteredTap,
-    map: ConnectionMap,
-    /// The [`fingerprint`] of each frame.
-    fingerprints: Vec<u32>,
-    /// The TLS secrets, by the index of their TCP connection.
-    secrets: HashMap<u32, SecretsId>,
-    /// `None` if payloads are kept.
-    redactor: Option<Redactor>,
-}
-
-impl ExtractPlanner {
-    /// Without `pseudonyms`, the packets are copied. With them, this fails if no temporary file can be created.
-    pub(crate) fn new(target: &ExtractTarget, mut pseudonyms: Option<Pseudonyms>) -> io::Result<ExtractPlanner> {
-        if let (ExtractTarget::Names(names), Some(pseudonyms)) = (target, &mut pseudonyms) {
-            kept_names::keep_selected(names, pseudonyms);
-        }
-        Ok(ExtractPlanner {
-            redactor: pseudonyms.map(Redactor::new).transpose()?,
-            ..ExtractPlanner::default()
-        })
-    }
-
-    /// The TLS secrets of each selected connection that has any.
-    fn secrets_of(&self, selection: &FrameSelection) -> Vec<SecretsId> {
-        let all = self.secrets.iter();
-        let selected = all.filter(|(stream, _)| selection.contains(Some(**stream)));
-        selected.map(|(_, secrets)| *secrets).collect()
-    }
-}
-
-impl PduObserver for ExtractPlanner {
-    fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        self.map.add_kafka_frame(pdu.frame.frame);
-        self.map.add_sasl_user(dissection, pdu, tape);
-        if let Some(tapped) = TappedPdu::new(dissection, pdu, tape, analysis.state()) {
-            self.tap.add_pdu(&tapped, analysis);
-            self.map.add_pdu(&tapped, dissection, pdu, tape, analysis.state());
-        }
-    }
-
-    fn wanted_records(&self) -> fn() -> RecordsWanted {
-        || RecordsWanted::InternalTopics
-    }
-
-    fn redactor(&mut self) -> Option<&mut Redactor> {
-        self.redactor.as_mut()
-    }
-
-    fn on_packet(&mut self, packet: &Packet) {
-        self.fingerprints.push(fingerprint(packet));
-    }
-
-    fn on_frame(&mut self, frame: u32, content: FrameContent) {
-        self.map.add_frame(frame, content);
-    }
-
-    fn on_dns(&mut self, frame: u32, message: &[u8], hosts: [IpAddr; 2]) {
-        self.map.add_dns(frame, message, hosts);
-    }
-
-    fn on_secrets(&mut self, stream: u32, secrets: SecretsId) {
-        self.secrets.insert(stream, secrets);
     }
 }
 
@@ -259,12 +176,4 @@ fn write_frames(
     })?;
     writer.finish()?;
     Ok(frames)
-}
-
-/// Fails if the user has stopped a pass.
-pub(crate) fn require_unbroken(flow: ControlFlow<()>) -> io::Result<()> {
-    if flow.is_break() {
-        return Err(io::Error::new(ErrorKind::Interrupted, "The extract was interrupted"));
-    }
-    Ok(())
 }

@@ -1,7 +1,8 @@
 //! Reads the captures again, and passes on the selected packets.
 
 use std::hash::BuildHasher;
-use std::io;
+use std::io::{self, ErrorKind};
+use std::ops::ControlFlow;
 use std::task::Poll;
 
 use foldhash::quality::FixedState;
@@ -9,7 +10,6 @@ use kraft_protocol::util::TimeDelta;
 use pcap_file::DataLink;
 
 use super::connection_map::{ConnectionMap, StreamSet};
-use super::require_unbroken;
 use crate::merge::{CaptureSource, MergedCaptures};
 use crate::packet::Packet;
 use crate::pipeline::{ProgressHandler, ReaderProgress};
@@ -109,4 +109,12 @@ fn emptied(packet: &Packet) -> Packet<'static> {
         captured: HEADER,
         length: packet.length.max(HEADER.len() as u32),
     }
+}
+
+/// Fails if the user has stopped a pass.
+pub(crate) fn require_unbroken(flow: ControlFlow<()>) -> io::Result<()> {
+    if flow.is_break() {
+        return Err(io::Error::new(ErrorKind::Interrupted, "The extract was interrupted"));
+    }
+    Ok(())
 }

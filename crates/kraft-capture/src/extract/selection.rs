@@ -6,11 +6,23 @@ use std::net::{IpAddr, SocketAddr};
 use foldhash::HashSet;
 use kraft_diagnosis::{Argument, Component, Diagnosis, EntryGroup, JudgedCapture, JudgedEpisode};
 use kraft_protocol::util::NameKind;
-use kraft_report::{Entry, Labels, Report, Scope};
+use kraft_report::{Entry, Labels, Narrowing, Report, Scope};
 use kraft_state::{State, tls_servers};
 
-use super::ExtractTarget;
 use super::connection_map::{ConnectionMap, StreamSet};
+
+/// The part of a capture that [`Reader::extract`](crate::Reader::extract) keeps.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ExtractTarget {
+    /// The problem with this [number](Entry::number).
+    Problem(u32),
+    /// The warning with this [number](Entry::number).
+    Warning(u32),
+    /// Some clients, groups or topics.
+    Names(Narrowing),
+    /// All of Kafka's traffic, or all frames if [payloads are kept](crate::Reader::keep_payloads).
+    All,
+}
 
 /// Collects the connections of an extract.
 pub(super) struct StreamSelection<'a> {

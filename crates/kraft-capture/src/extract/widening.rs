@@ -7,9 +7,9 @@ use kraft_analysis::AnalysisOptions;
 use kraft_report::{Entry, Report, UnfilteredTap};
 
 use super::comparison::Comparison;
+use super::planner::ExtractPlanner;
 use super::replay::{FrameSelection, Replay};
-use super::selection::StreamSelection;
-use super::{ExtractPlanner, ExtractTarget};
+use super::selection::{ExtractTarget, StreamSelection};
 use crate::dissect::PduSink;
 use crate::points::PointSet;
 use crate::processor::FrameProcessor;
@@ -49,15 +49,13 @@ impl FrameSelector<'_, '_> {
         }
 
         let mut selection = FrameSelection::StreamsAndEnds(streams.streams());
-        let mut has_failed = false;
-        for widen in [StreamSelection::add_neighbors, StreamSelection::add_kafka] {
-            if !has_failed && self.shows(&selection, &problems)? {
-                break;
+        if !self.shows(&selection, &problems)? {
+            streams.add_neighbors();
+            let with_neighbors = FrameSelection::StreamsAndEnds(streams.streams());
+            if with_neighbors == selection || !self.shows(&with_neighbors, &problems)? {
+                streams.add_kafka();
             }
-            widen(&mut streams);
-            let wider = FrameSelection::StreamsAndEnds(streams.streams());
-            has_failed = wider == selection;
-            selection = wider;
+            selection = FrameSelection::StreamsAndEnds(streams.streams());
         }
         let count = |selection: &FrameSelection| map.count_connections(|stream| selection.contains(Some(stream)));
         let added = count(&selection).saturating_sub(count(&own));
