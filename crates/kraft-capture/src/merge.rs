@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::task::Poll;
 
-use kraft_protocol::util::{FrameRef, Timestamp};
+use kraft_protocol::util::Timestamp;
 
 use super::file::{CaptureFile, SecretsHandler};
 use super::packet::Packet;
@@ -101,8 +101,6 @@ pub(crate) struct MergedCaptures<'a> {
     pub(crate) damaged_files: Vec<DamagedFile>,
     pub(crate) ring: RingWatcher,
     pub(crate) points: CapturePoints,
-    /// The number and the time of the last packet that was returned.
-    last_frame: Option<FrameRef>,
 }
 
 impl<'a> MergedCaptures<'a> {
@@ -193,10 +191,6 @@ impl<'a> MergedCaptures<'a> {
             None
         };
         let follows_gap = self.ring.on_packet(packet.time, start);
-        self.last_frame = Some(FrameRef {
-            frame: self.last_frame.map_or(1, |last| last.frame + 1),
-            time: packet.time,
-        });
         MergedPacket {
             packet,
             follows_gap,
@@ -246,9 +240,9 @@ impl<'a> MergedCaptures<'a> {
     /// Removes the open file with this index.
     fn close(&mut self, index: usize) -> OpenCapture<'a> {
         let capture = self.open.remove(index);
-        if let (Some(last_frame), 1..) = (self.last_frame, capture.packets) {
+        if capture.packets > 0 {
             self.ring.on_file_end(&capture.name);
-            self.points.on_file_end(capture.point, last_frame);
+            self.points.on_file_end(capture.point);
         }
         capture
     }

@@ -73,6 +73,7 @@ impl<O: PduObserver> Pipeline<'_, O> {
         if self.processor.is_full() {
             self.captures.abort("there are more frames than can be numbered");
         }
+        let previous = self.processor.last_frame();
         let secrets = &mut self.processor.sink.secrets;
         secrets.poll();
         match self.captures.next_packet(&mut |lines| secrets.add_block(lines)) {
@@ -87,13 +88,16 @@ impl<O: PduObserver> Pipeline<'_, O> {
                 let time = packet.time;
                 self.processor.sink.observer.on_packet(&packet);
                 self.processor.process(&packet, point);
-                if std::mem::take(&mut self.captures.points.has_changed) {
+                if previous.is_some_and(|previous| self.captures.points.update(previous)) {
                     self.processor.on_points_changed(&self.captures.points);
                 }
                 ReadStep::Frame(time)
             }
             Poll::Ready(None) => {
                 self.processor.finish();
+                if let Some(last) = previous {
+                    self.captures.points.update(last);
+                }
                 self.processor.on_points_changed(&self.captures.points);
                 ReadStep::End
             }

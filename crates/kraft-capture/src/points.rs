@@ -24,15 +24,20 @@ pub(crate) struct CapturePoints {
     count: usize,
     /// The points whose last file has ended, each with the last frame before that, in the order of their ends.
     ended: Vec<(PointSet, FrameRef)>,
-    /// Whether `ended` has changed since this flag was cleared.
-    pub(crate) has_changed: bool,
+    /// The points whose file has ended since the last call of [`update`](CapturePoints::update).
+    just_ended: Vec<PointSet>,
+    /// Whether a point was removed from `ended` since that call.
+    has_continued: bool,
 }
 
 impl CapturePoints {
     /// The point of a file at its first packet. The file is taken to continue the one that has ended last.
     pub(crate) fn on_file_start(&mut self) -> PointSet {
+        if let Some(point) = self.just_ended.pop() {
+            return point;
+        }
         if let Some((point, _)) = self.ended.pop() {
-            self.has_changed = true;
+            self.has_continued = true;
             return point;
         }
         let point = PointSet(1 << self.count.min(MAX_POINTS));
@@ -40,12 +45,23 @@ impl CapturePoints {
         point
     }
 
-    /// Records that the file of a point has no packet after the frame `last`.
-    pub(crate) fn on_file_end(&mut self, point: PointSet, last: FrameRef) {
+    /// Records that the file of a point has no further packet.
+    pub(crate) fn on_file_end(&mut self, point: PointSet) {
         if point != PointSet(1 << MAX_POINTS) {
-            self.ended.push((point, last));
-            self.has_changed = true;
+            self.just_ended.push(point);
         }
+    }
+
+    /// Notes the frame after which the files have ended that have done so since the last call. Returns whether the end of any
+    /// point has changed.
+    #[inline]
+    pub(crate) fn update(&mut self, last: FrameRef) -> bool {
+        if self.just_ended.is_empty() && !self.has_continued {
+            return false;
+        }
+        self.ended.extend(self.just_ended.drain(..).map(|point| (point, last)));
+        self.has_continued = false;
+        true
     }
 
     /// Whether files were read side by side.

@@ -101,6 +101,11 @@ impl<O: PduObserver> FrameProcessor<O> {
         }
     }
 
+    /// The frame that was processed last.
+    pub(crate) fn last_frame(&self) -> Option<FrameRef> {
+        Some(self.frames?.last)
+    }
+
     /// Records that nothing was captured from the last frame until the next one, which has this time.
     pub(crate) fn on_missing_file(&mut self, next_time: Timestamp) {
         let Some(frames) = self.frames else { return };
