@@ -77,7 +77,7 @@ impl Analysis {
     /// The server's port, if the current segment has to be read as if the user had listed that port. That applies to the first
     /// bytes for a [known server](kraft_state::State::is_known_server), and to both halves of a redirected Kafka connection.
     pub fn implied_port(&self) -> Option<u16> {
-        let header = self.segment.as_ref()?.header();
+        let header = &self.segment.as_ref()?.header;
         if header.length == 0 {
             return None;
         }

@@ -27,6 +27,7 @@ mod info;
 mod options;
 mod queue;
 mod read;
+mod segment;
 mod snapshot;
 mod tcp;
 mod violations;
@@ -53,7 +54,7 @@ use kraft_protocol::views::View;
 use kraft_state::pdu::{identify, record_hosts};
 use kraft_state::{Occurrences, State, may_be_sought_name};
 
-use self::tcp::CurrentSegment;
+use self::segment::CurrentSegment;
 
 /// Everything that is known about a capture. The first pass fills it.
 #[derive(Debug, Default)]

@@ -8,35 +8,8 @@ use kraft_net::{DecryptionOutcome, Route, Side, TcpFrame, TcpHeader, TcpStream, 
 use kraft_protocol::util::{ConnectionId, FrameRef};
 use kraft_state::{State, SurveyedSegment, update_latency};
 
+use super::segment::CurrentSegment;
 use super::{Analysis, events};
-
-/// The segment whose payload is being dissected.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct CurrentSegment {
-    header: TcpHeader,
-    tracked: TrackedSegment,
-}
-
-impl CurrentSegment {
-    /// Whether the same packet was captured before.
-    const fn is_duplicate(&self) -> bool {
-        self.tracked.duplicate.is_some()
-    }
-
-    pub(crate) const fn frame(&self) -> FrameRef {
-        self.tracked.frame
-    }
-
-    pub(crate) const fn header(&self) -> &TcpHeader {
-        &self.header
-    }
-
-    /// Whether the timestamp of the frame may advance the capture clock. A duplicate may have been captured on another
-    /// machine, with a different clock.
-    pub(crate) const fn tells_time(&self) -> bool {
-        !self.is_duplicate() && self.tracked.translated_duplicate.is_none() && !self.tracked.analysis.is_old
-    }
-}
 
 impl Analysis {
     /// Whether a host need not pass this segment at all. Mere decoding has no use for acknowledgments.
