@@ -2,6 +2,7 @@
 //! are, so nothing is searched for.
 
 use foldhash::HashMap;
+use kraft_protocol::redact::is_harmless;
 use kraft_protocol::util::{NameKind, RedactableText};
 
 use super::Report;
@@ -18,13 +19,6 @@ const INTERNAL_TOPICS: [&str; 4] = [
     "__share_group_state",
     "__cluster_metadata",
 ];
-/// The SASL mechanisms, assignors, features, listeners and libraries that are the same at every site. Any other one
-/// could identify the site.
-const COMMON_KEYWORDS: &str = "PLAIN SCRAM-SHA-256 SCRAM-SHA-512 GSSAPI OAUTHBEARER AWS_MSK_IAM \
-    range roundrobin sticky cooperative-sticky stream uniform \
-    metadata.version kraft.version group.version transaction.version share.version streams.version eligible.leader.replicas.version \
-    PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL CONTROLLER BROKER INTERNAL EXTERNAL \
-    apache-kafka-java librdkafka confluent-kafka-python confluent-kafka-go confluent-kafka-dotnet kafka-python aiokafka sarama kgo";
 /// The start of a display filter that contains only frame numbers.
 const FRAME_FILTER_PREFIX: &str = "frame.number ";
 
@@ -182,7 +176,7 @@ impl NameMasker {
         let prefix = match kind {
             NameKind::ServerMessage => return OMITTED_MESSAGE.to_owned(),
             NameKind::Topic if INTERNAL_TOPICS.contains(&name) => return name.to_owned(),
-            NameKind::Keyword if name.split([' ', ',']).all(is_common) => return name.to_owned(),
+            NameKind::Keyword if is_harmless(name) => return name.to_owned(),
             NameKind::Host => "host",
             NameKind::User => "user",
             NameKind::Client => "client",
@@ -198,12 +192,6 @@ impl NameMasker {
         let number = numbers.entry(name.to_owned()).or_insert(next);
         format!("{prefix}-{number}")
     }
-}
-
-/// Whether a word is a common keyword or a version number. A word of four numbers may be an IP address instead.
-fn is_common(word: &str) -> bool {
-    let is_version = word.split('.').count() <= 3 && word.split('.').all(|part| part.parse::<u8>().is_ok());
-    word.is_empty() || is_version || COMMON_KEYWORDS.split(' ').any(|term| term == word)
 }
 
 #[cfg(test)]
@@ -225,5 +213,18 @@ mod tests {
             masked,
             ["apache-kafka-java 4.1.0", "range, sticky", "name-1", "name-2", "name-1"]
         );
+    }
+
+    #[test]
+    fn mechanisms_assignors_features_listeners_libraries_and_configs_stay_unmasked() {
+        let keywords = "PLAIN SCRAM-SHA-256 SCRAM-SHA-512 GSSAPI OAUTHBEARER AWS_MSK_IAM \
+            range roundrobin sticky cooperative-sticky stream uniform metadata.version kraft.version group.version \
+            transaction.version share.version streams.version eligible.leader.replicas.version \
+            PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL CONTROLLER BROKER INTERNAL EXTERNAL \
+            apache-kafka-java librdkafka confluent-kafka-python confluent-kafka-go confluent-kafka-dotnet kafka-python \
+            aiokafka sarama kgo max.message.bytes min.insync.replicas producer_byte_rate";
+        for keyword in keywords.split(' ') {
+            assert_eq!(NameMasker::default().pseudonym(keyword, NameKind::Keyword), keyword);
+        }
     }
 }

@@ -19,4 +19,4 @@ mod words;
 pub use allow_list::names_in;
 pub use copy::{CleanCopy, FILLER};
 pub use message::{MessageCleaner, has_long_tail};
-pub use pseudonyms::{Pseudonyms, TextKind};
+pub use pseudonyms::{Pseudonyms, TextKind, is_harmless};

@@ -68,13 +68,13 @@ impl Pseudonyms {
     /// Writes the replacement of a string. Bytes that are no text are left as they are in the copy.
     pub fn clean_text(&mut self, copy: &mut CleanCopy, kind: TextKind) {
         let stays = self.keeps_names && kind == TextKind::Name;
-        if let (Some(known), false) = (self.names.get(copy.source), stays) {
+        if stays && as_text(copy.source).is_some() {
+            return copy.keep(0..usize::MAX);
+        }
+        if let Some(known) = self.names.get(copy.source) {
             return copy.put(0, known.as_bytes());
         }
         let Some(text) = as_text(copy.source) else { return };
-        if stays {
-            return copy.keep(0..usize::MAX);
-        }
         let mut replaced = self.replace(text);
         if kind == TextKind::Id && text.len() == KAFKA_UUID_LENGTH && BASE64URL_NOPAD.decode(copy.source).is_ok() {
             // Only four letters can end a cluster id.
@@ -205,6 +205,11 @@ impl Pseudonyms {
             .filter(|(new, old)| new != old)
             .collect()
     }
+}
+
+/// Whether a text stays whole in every extract: it has only words of the vocabulary and short numbers, and spells no address.
+pub fn is_harmless(text: &str) -> bool {
+    Pseudonyms::default().replace(text) == text
 }
 
 /// The long number at the start of a text, if it is written in short groups, as that of a phone, a card or an account is.

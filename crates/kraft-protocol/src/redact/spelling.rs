@@ -46,7 +46,10 @@ fn replace_ipv4(text: &str, replace: &mut ReplaceAddress) -> Option<String> {
             rest = rest.strip_prefix(separator)?;
         }
         let (number, after) = rest.split_at(digits(rest));
-        octets[index] = number.parse().ok().filter(|_| number.len() <= 3)?;
+        if number.len() > 3 {
+            return None;
+        }
+        octets[index] = number.parse().ok()?;
         widths[index] = number.len();
         rest = after;
     }
@@ -77,12 +80,15 @@ fn replace_ipv6(text: &str, separator: char, replace: &mut ReplaceAddress) -> Op
     let (run, rest) = text.split_at(length);
     let parse = |spelled: &str| spelled.replace(separator, ":").parse::<Ipv6Addr>().ok();
     let is_whole = !matches!(rest.as_bytes(), [b'.', b'0'..=b'9', ..] | [b'a'..=b'z' | b'A'..=b'Z', ..]);
-    let (spelled, old) = match parse(run).filter(|_| is_whole) {
-        Some(address) => (run, address),
-        None => {
+    let (spelled, old) = match parse(run) {
+        Some(address) if is_whole => (run, address),
+        _ => {
             let (start, _) = run.rsplit_once(separator)?;
             // In `::ffff:10.0.0.5`, the address is that of IPv4.
-            (start, parse(start).filter(|_| !start.eq_ignore_ascii_case("::ffff"))?)
+            if start.eq_ignore_ascii_case("::ffff") {
+                return None;
+            }
+            (start, parse(start)?)
         }
     };
     let IpAddr::V6(new) = replace(old.into()) else {
@@ -110,7 +116,8 @@ fn replace_nibbles(text: &str, replace: &mut ReplaceAddress) -> Option<String> {
     let pairs = text.as_bytes().get(..64)?.chunks(2);
     let mut bits = 0;
     for (index, pair) in pairs.enumerate() {
-        let digit = char::from(pair[0]).to_digit(16).filter(|_| pair[1] == b'.')?;
+        let [digit, b'.'] = *pair else { return None };
+        let digit = char::from(digit).to_digit(16)?;
         bits |= u128::from(digit) << (4 * index);
     }
     let IpAddr::V6(new) = replace(Ipv6Addr::from(bits).into()) else {

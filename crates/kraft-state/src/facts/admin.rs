@@ -505,8 +505,11 @@ fn read_acl(acl: AclEntry, names: &NameTable) -> Option<ChangeSubject> {
     let pattern = acl.pattern_type().map(i64::from);
     let is_prefixed = pattern.and_then(|code| enum_name(PATTERN_TYPES, code)) == Some("PREFIXED");
     let resource = acl.resource_name()?;
-    let kind = if is_prefixed || resource == ANY {
+    let kind = if resource == ANY {
         NameKind::Keyword
+    } else if is_prefixed {
+        // A prefix is no topic or group, but it is as private as their names.
+        NameKind::Id
     } else {
         kind_of_resource(enum_name(RESOURCE_TYPES, resource_type))
     };
