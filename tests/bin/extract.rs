@@ -17,7 +17,7 @@ use kraft_testing::scenes::producers::{TOPIC_AUTHORIZATION_FAILED, three_produce
 
 use crate::harness::command::{run, run_with_input};
 #[cfg(unix)]
-use crate::harness::command::{send_signal, start};
+use crate::harness::command::{send_signal, start, wait_for, with_timeout};
 
 const SHOP: &str = "captures/records/shop.pcap";
 
@@ -186,20 +186,57 @@ fn a_full_disk_is_named_and_leaves_no_file() {
     }
 }
 
+/// Makes a named pipe in a new folder, and returns its path.
+#[cfg(unix)]
+fn new_pipe(folder: &str) -> String {
+    let path = empty_folder(folder).join("pipe");
+    let made = std::process::Command::new("mkfifo").arg(&path).status();
+    assert!(made.expect("mkfifo is installed").success());
+    path.display().to_string()
+}
+
 #[cfg(unix)]
 #[test]
 fn a_signal_ends_the_wait_for_a_pipe_and_leaves_no_file() {
-    let keys = empty_folder("extract-interrupted-keys").join("keys");
-    let made = std::process::Command::new("mkfifo").arg(&keys).status();
-    assert!(made.expect("mkfifo is installed").success());
+    let keys = new_pipe("extract-interrupted-keys");
     let folder = empty_folder("extract-interrupted");
-    let [out, key_log] = [&folder.join("out.pcapng"), &keys].map(|path| path.display().to_string());
+    let out = folder.join("out.pcapng").display().to_string();
 
-    let mut child = start(&["extract", "--keys", &key_log, SHOP, "-w", &out]);
+    let mut child = start(&["extract", "--keys", &keys, SHOP, "-w", &out]);
     let _pipe = fs::File::create(&keys).expect("the command opens the other end");
     assert!(send_signal(child.id(), "TERM"));
 
     assert!(!child.wait().expect("it has started").success());
+    assert_eq!(list_folder(&folder).len(), 0);
+}
+
+#[cfg(unix)]
+#[test]
+fn an_interrupted_command_deletes_what_it_has_written() {
+    // The command reads the topic names again to check the written file, and waits for the pipe each time.
+    let pipe = new_pipe("extract-written-names");
+    let folder = empty_folder("extract-written");
+    let out = folder.join("out.pcapng").display().to_string();
+    let child = start(&["extract", "--topic-names", &pipe, SHOP, "-w", &out]);
+
+    let id = child.id();
+    let watched = folder.clone();
+    with_timeout(id, move || {
+        let names = "Topic: orders\tTopicId: q1Sh-9_ISia_zwGINzRvyQ\n";
+        fs::write(&pipe, names).expect("the command reads the pipe");
+        while !fs::read_dir(&watched).is_ok_and(|mut files| files.next().is_some()) {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        let mut reopened = fs::File::create(&pipe).expect("the command opens the pipe again");
+        assert!(send_signal(id, "INT"));
+        std::io::Write::write_all(&mut reopened, names.as_bytes()).expect("the command reads the pipe");
+    });
+
+    let outcome = wait_for(child);
+    assert!(
+        outcome.status == 2 && outcome.stderr.contains("interrupted"),
+        "{outcome:?}"
+    );
     assert_eq!(list_folder(&folder).len(), 0);
 }
 

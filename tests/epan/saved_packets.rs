@@ -69,7 +69,7 @@ fn saved_errors_can_be_read_again_unless_their_request_has_records() {
     let file = tshark().readable_copy(Path::new("captures/records/shop.pcap"));
     assert_eq!(list(&file, "kraft.error").lines().count(), 7);
     let errors = list(&file, "kraft.error and kraft.api_key != 0");
-    assert!((1..7).contains(&errors.lines().count()), "{errors}");
+    assert_eq!(errors.lines().count(), 4, "{errors}");
     assert_eq!(list(&save(&file, "errors", &["-Ykraft.error"]), "kraft.error"), errors);
     // A read filter renumbers the frames.
     assert_eq!(

@@ -101,53 +101,74 @@ fn a_filter_chooses_which_repetitions_are_counted() {
     }
 }
 
+/// The requests of one broker id in the protocol trees of a capture.
+#[derive(Default)]
+struct BrokerRequests {
+    /// The incarnation id in each registration.
+    registrations: Vec<Option<String>>,
+    /// The broker epoch in each heartbeat.
+    heartbeats: Vec<String>,
+    has_heartbeat_before_registration: bool,
+}
+
+fn broker_requests(capture: &Path) -> BTreeMap<String, BrokerRequests> {
+    let mut brokers: BTreeMap<String, BrokerRequests> = BTreeMap::new();
+    for items in two_pass_output(capture).pdus.values().flatten() {
+        let value = |filter| Some(items.iter().find(|item| item.filter == filter)?.show.to_string());
+        let is_diagnosed = !is_malformed(items) && value("kraft.expert.older_layout").is_none();
+        let is_request = value("kraft.response_to").is_none() && is_diagnosed;
+        let Some(id) = value("kraft.broker_id") else { continue };
+        match value("kraft.api_key").as_deref() {
+            Some("62") if is_request => {
+                let broker = brokers.entry(id).or_default();
+                broker.registrations.push(value("kraft.incarnation_id"));
+            }
+            Some("63") if is_request => {
+                let broker = brokers.entry(id).or_default();
+                broker.has_heartbeat_before_registration |= broker.registrations.is_empty();
+                broker.heartbeats.extend(value("kraft.broker_epoch"));
+            }
+            _ => {}
+        }
+    }
+    brokers
+}
+
 #[test]
 #[ignore = "slow"]
 fn the_brokers_table_agrees_with_the_protocol_tree() {
     let in_table = in_parallel(&all_captures(), |capture| {
-        let mut in_tree: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
-        // The incarnation ids of each broker, with `None` for a process that has registered before the capture.
-        let mut processes: BTreeMap<i32, BTreeSet<Option<String>>> = BTreeMap::new();
-        for pdus in two_pass_output(capture).pdus.values() {
-            for items in pdus {
-                let value = |filter| items.iter().find(|item| item.filter == filter).map(|item| &*item.show);
-                let is_diagnosed = !is_malformed(items) && value("kraft.expert.older_layout").is_none();
-                let is_request = value("kraft.response_to").is_none() && is_diagnosed;
-                let number = |filter| value(filter).and_then(|value| value.parse::<i32>().ok());
-                match (number("kraft.api_key"), number("kraft.broker_id")) {
-                    (Some(62), Some(id)) if is_request => {
-                        in_tree.entry(id).or_default()[0] += 1;
-                        let incarnation = value("kraft.incarnation_id").map(str::to_owned);
-                        processes.entry(id).or_default().insert(incarnation);
-                    }
-                    (Some(63), Some(id)) if is_request => {
-                        in_tree.entry(id).or_default()[1] += 1;
-                        processes.entry(id).or_insert_with(|| BTreeSet::from([None]));
-                    }
-                    _ => {}
-                }
+        let in_tree = broker_requests(capture);
+        let report = tshark_report(capture);
+        let mut in_table: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        for row in &report.tables["brokers"] {
+            let count = |key: &str| row[key].to_string().parse::<usize>().expect("a count is a number");
+            let counts = [count("attempts"), count("heartbeats")];
+            // Leave out the brokers that appear only in the metadata log.
+            if counts != [0, 0] {
+                let rows = in_table.entry(row["broker"].to_string()).or_default();
+                rows.push((row["broker_epoch"].to_string(), counts));
             }
         }
-        let mut in_table: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
-        for row in &tshark_report(capture).tables["brokers"] {
-            let count = |key: &str| row[key].to_string().parse::<u32>().expect("a count is a number");
-            let counts = in_table
-                .entry(row["broker"].to_string().parse().expect("an id is a number"))
-                .or_default();
-            *counts = [counts[0] + count("attempts"), counts[1] + count("heartbeats")];
+        assert!(in_table.keys().eq(in_tree.keys()), "{}", name(capture));
+
+        for ((id, rows), broker) in in_table.iter().zip(in_tree.values()) {
+            let context = format!("{}: broker {id}: {rows:?}", name(capture));
+            let incarnations = BTreeSet::from_iter(&broker.registrations);
+            if incarnations.len() + usize::from(broker.has_heartbeat_before_registration) == 1 {
+                let sums = [0, 1].map(|index| rows.iter().map(|(_, counts)| counts[index]).sum::<usize>());
+                assert_eq!(sums, [broker.registrations.len(), broker.heartbeats.len()], "{context}");
+                continue;
+            }
+            // A process that was restarted has no row, but the latest one has.
+            let latest = broker.registrations.last();
+            let attempts = broker.registrations.iter().filter(|id| Some(*id) == latest).count();
+            assert!(rows.iter().any(|(_, counts)| counts[0] == attempts), "{context}");
+            for (epoch, counts) in rows {
+                let heartbeats = broker.heartbeats.iter().filter(|sent| *sent == epoch).count();
+                assert_eq!(counts[1], heartbeats, "{context}");
+            }
         }
-        // Drop the brokers that appear only in the metadata log.
-        in_table.retain(|_, counts| *counts != [0, 0]);
-        // The row of a restarted broker only counts its latest process.
-        for (id, _) in processes.iter().filter(|(_, processes)| processes.len() > 1) {
-            let [latest, all] = [&mut in_table, &mut in_tree].map(|counts| counts.remove(id).unwrap_or_default());
-            assert!(
-                latest[0] <= all[0] && latest[1] <= all[1],
-                "{}: broker {id}",
-                name(capture)
-            );
-        }
-        assert_eq!(in_table, in_tree, "{}", name(capture));
         in_table.len()
     });
     let total: usize = in_table.into_iter().sum();

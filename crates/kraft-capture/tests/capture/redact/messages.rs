@@ -24,6 +24,12 @@ pub(super) fn records_in(capture: &[u8]) -> Vec<Record> {
 
 /// Asserts that the same records are in both extracts, and that only the copy has their content.
 pub(super) fn assert_records_overwritten(extracts: &BothExtracts) {
+    assert_eq!(lost_header_names(extracts), 0);
+}
+
+/// Asserts the same, except that filler may replace the name of a header. Returns how often it does.
+fn lost_header_names(extracts: &BothExtracts) -> usize {
+    let mut lost = 0;
     let filler = |bytes: &[u8]| vec![b'*'; bytes.len()];
     let is_overwritten = |new: &Value, old: &Value| new.as_bytes().map(<[u8]>::to_vec) == old.as_bytes().map(filler);
     let original = |name: &str| extracts.name_map.get(name).map_or(name, String::as_str).to_owned();
@@ -39,11 +45,15 @@ pub(super) fn assert_records_overwritten(extracts: &BothExtracts) {
         assert!(is_overwritten(&new.payload, &old.payload), "{new:?}");
         assert_eq!(new.headers.len(), old.headers.len());
         for (new, old) in new.headers.iter().zip(&old.headers) {
-            // In a tiny compressed batch, only filler may fit.
-            assert!(original(&new.key) == old.key || (new.key == "******" && old.key == "header"));
+            if new.key.as_bytes() == filler(old.key.as_bytes()) {
+                lost += 1;
+            } else {
+                assert_eq!(original(&new.key), old.key);
+            }
             assert!(is_overwritten(&new.value, &old.value), "{new:?}");
         }
     }
+    lost
 }
 
 /// Both extracts of a connection with these segments.
@@ -76,7 +86,7 @@ fn a_redacted_capture_has_the_same_problems_and_warnings() {
                 entry.remedy
             )
         });
-        (Vec::from_iter(texts), report.capture.messages)
+        (Vec::from_iter(texts), report.capture.frames, report.capture.messages)
     };
     let mut captures = all_captures();
     captures.retain(|capture| is_well_formed(capture));
@@ -84,15 +94,15 @@ fn a_redacted_capture_has_the_same_problems_and_warnings() {
         let extracts = BothExtracts::of(&read_capture(capture));
         let [redacted, copied] =
             [extracts.redacted, extracts.copied].map(|bytes| Reader::new().stream("", &bytes[..]).mask().report());
-        let [redacted, copied] = [redacted, copied].map(|report| essence(report.expect("it is a capture")));
-        assert_eq!(redacted, copied, "{}", name(capture));
+        let [redacted, copied] = [redacted, copied].map(|report| report.expect("it is a capture"));
+        assert_eq!(essence(redacted), essence(copied), "{}", name(capture));
     });
 }
 
 #[test]
 fn records_keep_their_lengths_in_each_codec() {
-    let extracts = BothExtracts::of(&producer_with_all_codecs());
-    assert_records_overwritten(&extracts);
+    // In a tiny compressed batch, only filler may fit.
+    assert_eq!(lost_header_names(&BothExtracts::of(&producer_with_all_codecs())), 8);
 }
 
 #[test]

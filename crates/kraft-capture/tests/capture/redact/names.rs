@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_capture::{ExtractTarget, PduObserver, ReadStep, Reader, report_from};
+use kraft_net::DnsMessage;
 use kraft_protocol::bytes::{FieldValue, Tape, TapeEvent, payload};
 use kraft_protocol::decode::RecordsWanted;
-use kraft_protocol::redact::Pseudonyms;
+use kraft_protocol::redact::is_harmless;
 use kraft_protocol::schema::{self, FieldStyle};
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{bundled, in_parallel, name, sample, whole_corpus};
@@ -66,27 +67,73 @@ impl PduObserver for Content {
         }
     }
 
+    fn on_dns(&mut self, _: u32, message: &[u8], _: [IpAddr; 2]) {
+        let Some(message) = DnsMessage::parse(message) else {
+            return;
+        };
+        self.texts.insert(String::from_utf8_lossy(&message.name).into_owned());
+        self.texts.extend(message.addresses.iter().map(IpAddr::to_string));
+    }
+
     fn wanted_records(&self) -> fn() -> RecordsWanted {
         || RecordsWanted::All
     }
 }
 
+/// The name at the start of `bytes`, if they begin like the extension `server_name`, or like the common name, the organization
+/// or the unit in a certificate. This search shares no code with the parsers of the extract.
+fn tls_name(bytes: &[u8]) -> Option<String> {
+    let name = match *bytes {
+        [0, 0, 0, extension, 0, list, 0, 0, length, ref rest @ ..]
+            if extension.checked_sub(5) == Some(length) && list == length + 3 =>
+        {
+            rest.get(..length.into())?
+        }
+        [
+            0x06,
+            0x03,
+            0x55,
+            0x04,
+            3 | 10 | 11,
+            0x0c | 0x13,
+            length @ ..0x80,
+            ref rest @ ..,
+        ] => rest.get(..length.into())?,
+        _ => return None,
+    };
+    let name = std::str::from_utf8(name).ok()?;
+    (!name.contains(char::is_control)).then(|| name.to_owned())
+}
+
 fn content_of(capture: &[u8]) -> Option<Content> {
-    let mut pipeline = Reader::new().stream("", capture).observe(Content::default()).ok()?;
+    let content = Content {
+        texts: (0..capture.len()).filter_map(|at| tls_name(&capture[at..])).collect(),
+        plain: Vec::new(),
+    };
+    let mut pipeline = Reader::new().stream("", capture).observe(content).ok()?;
     while pipeline.step() != ReadStep::End {}
     Some(pipeline.processor.sink.observer)
 }
 
 /// The strings and addresses of a capture that are still in its extract, although they have more than Kafka's own words.
-fn leaks(reader: Reader, capture: &Path) -> Vec<String> {
+fn leaks(reader: fn() -> Reader<'static>, capture: &Path) -> Vec<String> {
+    /// A name with one short word to replace may by chance equal the replacement of another name, but not in each extract.
+    const MAX_EXTRACTS: usize = 12;
+
     let Some(Content { mut texts, .. }) = content_of(&read_capture(capture)) else {
         return Vec::new();
     };
-    let mut pseudonyms = Pseudonyms::default();
-    texts.retain(|text| {
-        text.len() >= MIN_LENGTH && text.contains(char::is_alphanumeric) && pseudonyms.replace(text) != *text
-    });
+    texts.retain(|text| text.len() >= MIN_LENGTH && !is_harmless(text));
+    for _ in 0..MAX_EXTRACTS {
+        if !texts.is_empty() {
+            texts = texts_in_extract(reader(), capture, &texts);
+        }
+    }
+    Vec::from_iter(texts)
+}
 
+/// Those of some texts that a new extract of a capture has.
+fn texts_in_extract(reader: Reader, capture: &Path, texts: &BTreeSet<String>) -> BTreeSet<String> {
     let mut written = Vec::new();
     let extract = reader.file(capture).extract(&ExtractTarget::All, &mut written);
     extract.expect("it is a capture");
@@ -99,10 +146,6 @@ fn leaks(reader: Reader, capture: &Path) -> Vec<String> {
     let candidates =
         (0..bytes.len()).filter(|at| bytes.get(*at..at + MIN_LENGTH).is_some_and(|it| starts.contains(it)));
     let places = Vec::from_iter(candidates);
-    // A name with only one short word to replace may equal the replacement of another such name.
-    let is_made_up = |text: &String| {
-        content.texts.contains(text) && texts.iter().any(|other| other != text && differs_little(text, other))
-    };
     let is_there = |text: &&String| {
         let is_word = |at: &usize| {
             // `proto` is a name, and `protocol` is one of Kafka's words.
@@ -111,23 +154,13 @@ fn leaks(reader: Reader, capture: &Path) -> Vec<String> {
         };
         content.texts.contains(*text) || (text.parse::<IpAddr>().is_err() && places.iter().any(is_word))
     };
-    texts
-        .iter()
-        .filter(is_there)
-        .filter(|text| !is_made_up(text))
-        .cloned()
-        .collect()
-}
-
-/// Whether two texts of the same length differ in at most three bytes.
-fn differs_little(one: &str, other: &str) -> bool {
-    one.len() == other.len() && one.bytes().zip(other.bytes()).filter(|(a, b)| a != b).count() <= 3
+    texts.iter().filter(is_there).cloned().collect()
 }
 
 #[test]
 fn no_name_or_address_of_a_bundled_capture_is_in_its_extract() {
     let found = in_parallel(&sample(whole_corpus(), 2), |capture| {
-        let leaks = leaks(Reader::new(), capture);
+        let leaks = leaks(Reader::new, capture);
         Vec::from_iter(leaks.iter().map(|text| format!("{}: {text}", name(capture))))
     });
     assert_eq!(found.concat(), [""; 0]);
@@ -135,7 +168,7 @@ fn no_name_or_address_of_a_bundled_capture_is_in_its_extract() {
 
 #[test]
 fn with_keep_names_the_same_search_finds_names_and_addresses_but_no_other_text() {
-    let found = leaks(Reader::new().keep_names(), &bundled("limit-lowered.pcap.zst"));
+    let found = leaks(|| Reader::new().keep_names(), &bundled("limit-lowered.pcap.zst"));
     for name in ["basket", "carts", "ops-admin", "10.71.0.1"] {
         assert!(found.iter().any(|text| text == name), "{name} is not in {found:?}");
     }
@@ -143,6 +176,19 @@ fn with_keep_names_the_same_search_finds_names_and_addresses_but_no_other_text()
         !found.iter().any(|text| text == "q1Sh-9_ISia_zwGINzRvyQ"),
         "the cluster id stays"
     );
+}
+
+#[test]
+fn the_search_has_the_names_of_dns_and_of_tls_handshakes() {
+    for (capture, name) in [
+        ("dns-blocked.pcap", "controller-1.kafka.prod.svc.cluster.local"),
+        ("tls12-kafka-3.9.pcapng", "kraft.example.test"),
+    ] {
+        let texts = content_of(&read_capture(bundled(capture)))
+            .expect("it is a capture")
+            .texts;
+        assert!(texts.contains(name), "{name} is not in {texts:?}");
+    }
 }
 
 #[test]
