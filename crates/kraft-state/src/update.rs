@@ -47,7 +47,15 @@ pub fn apply_identity(facts: &Facts, state: &mut State) {
 pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     if let Some(request) = facts.message.cast::<ProduceRequest>() {
         state.clients.all.entry(facts.client).last_produce = Some(facts.pdu_ref());
-        return RequestInfo::Produce(ProduceInfo::read(request, facts, &state.names));
+        let info = ProduceInfo::read(
+            request,
+            facts.partitions,
+            facts.length,
+            facts.is_complete,
+            facts.now,
+            &state.names,
+        );
+        return RequestInfo::Produce(info);
     }
     let is_transfer = facts.kind.key == PRODUCE_REQUEST.key || is_fetch_api(facts.kind.key);
     if is_transfer && facts.direction == Direction::Response && !facts.is_too_late {

@@ -5,7 +5,6 @@ use kraft_protocol::decode::records::{BatchHeader, CompressedBatch};
 use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, Timestamp};
 use kraft_protocol::views::{ProduceRequest, View, produce_response};
 
-use super::Facts;
 use super::partitions::PartitionEntry;
 
 /// A request of at least this many bytes may exceed a size limit. Smaller limits are only ever set on purpose.
@@ -44,13 +43,20 @@ pub struct ProduceInfo {
 }
 
 impl ProduceInfo {
-    /// Reads the Produce request that `facts` describes.
-    pub(crate) fn read(request: ProduceRequest, facts: &Facts, names: &NameTable) -> ProduceInfo {
+    /// Reads a Produce request of `length` bytes that was sent at `now`. `is_complete` says that it was decoded to its end.
+    pub(crate) fn read(
+        request: ProduceRequest,
+        partitions: &[PartitionEntry],
+        length: u32,
+        is_complete: bool,
+        now: Timestamp,
+        names: &NameTable,
+    ) -> ProduceInfo {
         const ACKS_ALL: i16 = -1;
 
         let mut records: u32 = 0;
         let mut largest = BatchSize::default();
-        for partition in facts.partitions {
+        for partition in partitions {
             let size = BatchSize {
                 bytes: partition.size,
                 records: partition.record_count(),
@@ -59,21 +65,17 @@ impl ProduceInfo {
             largest = largest.max(size);
         }
 
-        let first_batch = facts.partitions.first().and_then(PartitionEntry::first_batch);
-        let first_batches = facts.partitions.iter().filter_map(PartitionEntry::first_batch);
+        let first_batch = partitions.first().and_then(PartitionEntry::first_batch);
+        let first_batches = partitions.iter().filter_map(PartitionEntry::first_batch);
         let newest_timestamp = first_batches
             .filter_map(|batch| record_timestamp(batch.max_timestamp()?))
             .max();
         let transactional_id = request.transactional_id().filter(|id| !id.is_empty());
-        let is_large = facts.length >= LARGE_REQUEST;
+        let is_large = length >= LARGE_REQUEST;
         ProduceInfo {
             is_large,
-            largest_batch: if is_large && facts.is_complete {
-                Some(largest)
-            } else {
-                None
-            },
-            expired_timestamp: newest_timestamp.filter(|timestamp| facts.now - *timestamp > DEFAULT_RETENTION),
+            largest_batch: if is_large && is_complete { Some(largest) } else { None },
+            expired_timestamp: newest_timestamp.filter(|timestamp| now - *timestamp > DEFAULT_RETENTION),
             records,
             first_timestamp: first_batch.and_then(|batch| record_timestamp(batch.base_timestamp()?)),
             transactional_id: transactional_id.map(|id| names.intern(NameKind::Id, id)),

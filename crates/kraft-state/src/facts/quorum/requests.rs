@@ -6,7 +6,7 @@ use kraft_protocol::views::{
     VoterChangeRequest,
 };
 
-use super::{LeaderAndEpoch, QuorumContent, QuorumMessage, Vote, VoterChange, log_partition, node_id};
+use super::message::{LeaderAndEpoch, QuorumContent, QuorumMessage, Vote, VoterChange, log_partition, node_id};
 use crate::facts::fetch::read_replica_id;
 
 /// Reads a quorum request. Returns `None` for any other message, or if too little of it was captured.

@@ -8,7 +8,7 @@ use kraft_protocol::views::{
 };
 use smallvec::SmallVec;
 
-use super::{LeaderAndEpoch, QuorumContent, QuorumMessage, VoterChange, log_partition, node_id};
+use super::message::{LeaderAndEpoch, QuorumContent, QuorumMessage, VoterChange, log_partition, node_id};
 
 /// The top-level errors of a Fetch response that only the quorum returns.
 const QUORUM_FETCH_ERRORS: [i64; 2] = [
