@@ -135,7 +135,7 @@ fn a_subject_of_the_checks_uses_only_the_rules_of_another() {
 #[test]
 fn the_dissector_uses_no_state_of_the_diagnosis() {
     const DISSECTOR: [&str; 4] = [
-        "kraft-state/src/pdu/conversation.rs",
+        "kraft-state/src/update/pdu/conversation.rs",
         "kraft-analysis/src/classify.rs",
         "kraft-analysis/src/read.rs",
         "kraft-analysis/src/snapshot.rs",

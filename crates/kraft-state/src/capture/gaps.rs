@@ -9,10 +9,10 @@ use std::ops::RangeInclusive;
 use kraft_net::Side;
 use kraft_protocol::util::{Cache, ConnectionId, Endpoint, FrameRef, Name, PduId, Timestamp};
 
-use crate::State;
 use crate::cluster::key::ClusterKey;
 use crate::facts::ClientKey;
 use crate::group::GroupMember;
+use crate::state::State;
 use crate::thresholds::{SAME_EVENT, STALE};
 
 /// The maximum number of hosts whose last gap is stored.

@@ -9,10 +9,10 @@ use kraft_net::ports::Ports;
 use kraft_net::{CaptureClock, PduIndex, SnapLength, SnapshotReassembler};
 use kraft_protocol::util::{TimeDelta, Timestamp};
 
-use crate::State;
-use crate::capture::coverage::Coverage;
-use crate::capture::gaps::RecentGaps;
-use crate::capture::unobserved::Unobserved;
+use self::coverage::Coverage;
+use self::gaps::RecentGaps;
+use self::unobserved::Unobserved;
+use crate::state::State;
 
 /// The facts about the capture as a whole, which tell how far its evidence can be trusted.
 #[derive(Debug, Default)]

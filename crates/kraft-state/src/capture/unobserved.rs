@@ -3,8 +3,9 @@
 use foldhash::HashMap;
 use kraft_protocol::util::{ConnectionId, FrameRef, Name, Timestamp};
 
+use crate::connection::Connection;
+use crate::state::State;
 use crate::thresholds::{MAX_NORMAL_WAIT, SAME_EVENT, STALE};
-use crate::{Connection, State};
 
 /// The frames at which the capture of some connections has ended.
 #[derive(Debug, Default)]

@@ -1,7 +1,6 @@
 //! The state of the clients of brokers: producers, consumers and admin tools.
 
 pub(crate) mod encrypted;
-pub(crate) mod update_client;
 
 use foldhash::HashSet;
 use kraft_net::Side;
@@ -10,15 +9,15 @@ use kraft_protocol::util::{
 };
 use smallvec::SmallVec;
 
-use crate::client::encrypted::EncryptedClients;
+use self::encrypted::EncryptedClients;
+use crate::cluster::key::NodeId;
 use crate::connection::Connection;
 use crate::connection::parties::ClientRole;
 use crate::connection::usage::Activity;
-use crate::facts::node_id_in;
-use crate::facts::{BrokerList, ClientKey, Library, MemberId, MemberTimeouts};
+use crate::facts::{BrokerList, ClientKey, Library, MemberId, MemberTimeouts, node_id_in};
 use crate::occurrences::{Occurrences, UsualDelay};
+use crate::state::State;
 use crate::thresholds::LATE_RESPONSE;
-use crate::{NodeId, State};
 
 /// The maximum number of clients that are stored, and of transactional ids.
 const MAX_CLIENTS: usize = 100_000;

@@ -9,8 +9,9 @@ use kraft_protocol::util::{Cache, Endpoint, FrameRef, Name, Timestamp};
 
 use super::MAX_CLUSTERS;
 use super::key::ClusterKey;
+use crate::connection::Connection;
+use crate::state::State;
 use crate::thresholds::MAX_ACTIVE_CONTROLLER_SILENCE;
-use crate::{Connection, State};
 
 /// The latest responses and failures of the servers of one cluster.
 #[derive(Clone, Copy, Debug, Default)]

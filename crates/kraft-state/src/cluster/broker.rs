@@ -120,7 +120,7 @@ pub struct Broker {
     /// Whether the broker is fenced, and was running until then.
     pub is_down: bool,
     /// Whether the broker has registered and has not been unfenced since.
-    pub(super) is_starting: bool,
+    pub(crate) is_starting: bool,
     /// Whether a listener of the broker has responded since it has registered, so that its start has not failed.
     pub(crate) has_responded: bool,
     /// The unfencing of a new process that has not yet shown that it goes on running.
@@ -182,7 +182,7 @@ impl Broker {
     }
 
     /// Whether the broker's own messages are newer than the metadata record at `offset`. A node may fetch a record late.
-    pub(super) fn is_newer_than_record(&self, offset: i64) -> bool {
+    pub(crate) fn is_newer_than_record(&self, offset: i64) -> bool {
         self.heartbeat
             .is_some_and(|heartbeat| heartbeat.history.last.is_newer_than_record(offset))
             || self.accepted.is_some_and(|accepted| offset <= accepted.epoch)

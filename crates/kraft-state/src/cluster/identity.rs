@@ -9,10 +9,10 @@ use kraft_protocol::util::{ConnectionId, Endpoint, Name, NameKind, PduId};
 
 use super::key::{ClusterKey, NodeId};
 use super::quorum::Quorum;
-use crate::State;
 use crate::endpoint::hosts::HostSet;
 use crate::endpoint::server::AcceptedCluster;
 use crate::facts::{Facts, HeartbeatRequest, raft_node_id};
+use crate::state::State;
 
 /// The keys of clusters.
 impl State {
@@ -211,7 +211,7 @@ impl State {
     }
 
     /// Records that a server has accepted the cluster id in the request of a node. `evidence` is a PDU of that exchange.
-    pub(super) fn record_accepted_cluster(&mut self, id: Name, response: &Facts, evidence: PduId) {
+    pub(crate) fn record_accepted_cluster(&mut self, id: Name, response: &Facts, evidence: PduId) {
         let server = self.endpoints.servers.all.entry(response.server);
         let previous = server.cluster.replace(AcceptedCluster {
             id,

@@ -12,7 +12,7 @@ const MAX_RESTARTS: usize = 8;
 
 /// Something that a message or a metadata record shows about a broker.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum BrokerEvent {
+pub(crate) enum BrokerEvent {
     /// The controller has accepted the process with this incarnation id.
     Registered([u8; 16]),
     /// A heartbeat asks for a controlled shutdown.

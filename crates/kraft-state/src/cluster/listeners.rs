@@ -28,7 +28,7 @@ pub(crate) struct Listeners {
 
 impl Listeners {
     /// Records that a registration request lists an address.
-    pub(super) fn record(&mut self, address: Endpoint, listener: Listener) {
+    pub(crate) fn record(&mut self, address: Endpoint, listener: Listener) {
         let owners = self.by_address.entry(address);
         owners.retain(|owner| owner.broker.cluster != listener.broker.cluster);
         if owners.len() == MAX_CLUSTERS_PER_ADDRESS {
@@ -50,7 +50,7 @@ impl Listeners {
     }
 
     /// The addresses that were last registered by this request.
-    pub(super) fn listed_in(&self, request: PduId) -> Vec<Endpoint> {
+    pub(crate) fn listed_in(&self, request: PduId) -> Vec<Endpoint> {
         let newest_first = self.by_address.iter().rev();
         newest_first
             .filter_map(|(address, owners)| Some((address, owners.last()?.request)))

@@ -6,33 +6,29 @@ pub(crate) mod heartbeat;
 mod identity;
 pub(crate) mod key;
 pub(crate) mod life_cycle;
-mod listeners;
+pub(crate) mod listeners;
 pub(crate) mod log;
 pub(crate) mod process;
 pub(crate) mod quorum;
 pub(crate) mod quorum_node;
 pub mod raft;
 pub(crate) mod status;
-pub(crate) mod update_broker;
-pub(crate) mod update_log;
-pub(crate) mod update_quorum;
 
 use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
 use smallvec::SmallVec;
 
-use self::broker::BrokerStatus;
-use crate::cluster::activity::Activities;
-use crate::cluster::broker::{Broker, LogReader};
-use crate::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
-use crate::cluster::key::{ClusterKey, ClusterKeys, NodeId};
-use crate::cluster::life_cycle::{BrokerEvent, LifeCycleSteps};
-use crate::cluster::listeners::Listeners;
-use crate::cluster::log::MetadataLog;
-use crate::cluster::process::{Brokers, Stage};
-use crate::cluster::quorum::{Leader, Quorums};
-use crate::cluster::quorum_node::QuorumNodes;
+use self::activity::Activities;
+use self::broker::{Broker, BrokerStatus, LogReader};
+use self::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
+use self::key::{ClusterKey, ClusterKeys, NodeId};
+use self::life_cycle::{BrokerEvent, LifeCycleSteps};
+use self::listeners::Listeners;
+use self::log::MetadataLog;
+use self::process::{Brokers, Stage};
+use self::quorum::{Leader, Quorums};
+use self::quorum_node::QuorumNodes;
+use crate::state::{State, Transition};
 use crate::timeline::changes::{BrokerChange, Change};
-use crate::{State, Transition};
 
 /// The maximum number of log directories that are stored per cluster.
 const MAX_DIRECTORIES: usize = 100_000;
@@ -174,7 +170,7 @@ impl State {
         self.cluster.brokers.all.get(&self.node_in(cluster, id))
     }
 
-    fn broker_mut(&mut self, cluster: Name, id: i32) -> &mut Broker {
+    pub(crate) fn broker_mut(&mut self, cluster: Name, id: i32) -> &mut Broker {
         self.cluster.brokers.all.entry(self.node_in(cluster, id))
     }
 
@@ -206,7 +202,7 @@ impl State {
     }
 
     /// Applies an event to a broker, and records the steps that it has taken.
-    fn apply_broker_event(&mut self, node: NodeId, event: BrokerEvent, at: PduRef) {
+    pub(crate) fn apply_broker_event(&mut self, node: NodeId, event: BrokerEvent, at: PduRef) {
         let brokers = &mut self.cluster.brokers;
         let broker = brokers.all.entry(node);
         let was_running = broker.seen.is_some() && !broker.is_starting && broker.shutdown_at.is_none();
@@ -256,7 +252,7 @@ impl State {
     }
 
     /// The bounds on a cluster's session timeout, which are added if it has none yet.
-    fn timeout_bounds_mut(&mut self, cluster: Name) -> &mut SessionTimeoutBounds {
+    pub(crate) fn timeout_bounds_mut(&mut self, cluster: Name) -> &mut SessionTimeoutBounds {
         self.cluster.timeouts.entry(self.cluster_key(cluster))
     }
 

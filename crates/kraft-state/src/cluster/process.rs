@@ -80,7 +80,7 @@ impl BrokerProcess {
 
     /// Advances `stage` according to the status in a heartbeat response. Once the process is running, being fenced
     /// again does not change its stage.
-    pub(super) fn advance(&mut self, status: BrokerStatus, wants_fence: bool, now: Timestamp) {
+    pub(crate) fn advance(&mut self, status: BrokerStatus, wants_fence: bool, now: Timestamp) {
         self.stage = match (self.stage, status) {
             (Stage::StoppedAtOnce | Stage::Stopped, _) => return,
             (_, BrokerStatus::ShuttingDown | BrokerStatus::Gone) => Stage::Stopped,
@@ -135,7 +135,7 @@ impl Brokers {
     }
 
     /// The process that has sent the last heartbeat of a broker, if it was accepted during the capture.
-    pub(super) fn heartbeating_mut(&mut self, node: NodeId) -> Option<&mut BrokerProcess> {
+    pub(crate) fn heartbeating_mut(&mut self, node: NodeId) -> Option<&mut BrokerProcess> {
         let epoch = self.all.get(&node)?.heartbeat?.history.last.epoch;
         let id = self.find(node, |process| {
             process.accepted.is_some() && process.epoch == Some(epoch)

@@ -364,7 +364,7 @@ impl NodeState {
     }
 
     /// Records a successful Fetch response for the node.
-    pub(super) fn record_served(&mut self, at: FrameRef) {
+    pub(crate) fn record_served(&mut self, at: FrameRef) {
         let earlier = self
             .served
             .filter(|served| at.time - served.last.time < LONG_FETCH_PAUSE);
@@ -372,7 +372,7 @@ impl NodeState {
     }
 
     /// Records that the node knows this epoch.
-    pub(super) fn raise_epoch(&mut self, epoch: i32) {
+    pub(crate) fn raise_epoch(&mut self, epoch: i32) {
         self.epoch = self.epoch.max(epoch);
     }
 
@@ -653,7 +653,7 @@ impl Quorum {
 #[derive(Debug, Default)]
 pub struct Quorums {
     quorums: BoundedMap<Name, Quorum, MAX_QUORUMS>,
-    pub(super) nodes: BoundedMap<(Name, i32), NodeState, MAX_NODES>,
+    pub(crate) nodes: BoundedMap<(Name, i32), NodeState, MAX_NODES>,
 }
 
 impl Quorums {

@@ -6,9 +6,9 @@ use smallvec::SmallVec;
 
 use super::quorum::{Leader, LeaderlessPeriod, LogFetch, NodeProgress, NodeState, Resignation};
 use super::quorum_node::QuorumNode;
-use crate::State;
 use crate::connection::parties::Requester;
 use crate::facts::{Facts, LeaderAndEpoch, QuorumContent, QuorumMessage, Vote};
+use crate::state::State;
 use crate::thresholds::{LONG_FETCH_PAUSE, MAX_ELECTION_TIME, MAX_ELECTION_TIME_WITHOUT_MAJORITY, MAX_FETCH_INTERVAL};
 
 /// Kafka's error for a node that is not the leader.

@@ -12,7 +12,7 @@ use super::key::{ClusterKey, NodeId};
 use super::process::{BrokerProcess, Stage};
 use super::quorum::{NodeState, QuorumRole};
 use super::quorum_node::{QuorumNodeId, QuorumNodeStatus};
-use crate::State;
+use crate::state::State;
 use crate::thresholds::{MAX_DISCOVERY_TIME, MISSED_RESPONSE, STALE};
 
 /// The retries that a healthy broker may need to find the active controller among five.
@@ -206,9 +206,9 @@ fn is_replaced(process: &BrokerProcess, broker: &Broker) -> bool {
 mod tests {
     use kraft_protocol::util::{Endpoint, NameKind, PduRef, TimeDelta};
 
-    use super::super::broker;
-    use super::super::heartbeat::{Heartbeat, HeartbeatHistory};
     use super::*;
+    use crate::cluster::broker;
+    use crate::cluster::heartbeat::{Heartbeat, HeartbeatHistory};
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_secs(second)

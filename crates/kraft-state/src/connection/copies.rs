@@ -7,10 +7,10 @@ use foldhash::{HashMap, HashSet};
 use kraft_net::{ProxyHost, RelayedRequests, Side, WatchedRequest};
 use kraft_protocol::util::{Cache, ConnectionId, Endpoint, Name, PduId};
 
-use crate::State;
-use crate::connection::Connection;
+use super::Connection;
 use crate::facts::ClientKey;
 use crate::latency::breakdown::{BreakdownKey, ConnectionRole};
+use crate::state::State;
 
 /// The maximum number of PDUs that are suspected at a time. Further ones count as originals.
 const MAX_SUSPECTS: usize = 1024;

@@ -5,7 +5,7 @@ use std::cell::OnceCell;
 use kraft_protocol::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
 use kraft_protocol::util::{BoundedMap, TimeDelta};
 
-use crate::ClusterKey;
+use crate::cluster::key::ClusterKey;
 use crate::facts::{FetchConfig, PartitionEntry, PartitionKey};
 
 /// The maximum number of partitions whose fetch offset is stored per connection.

@@ -7,8 +7,6 @@ pub(crate) mod request_ids;
 pub(crate) mod session;
 mod tls;
 pub(crate) mod transport;
-pub(crate) mod update_role;
-pub(crate) mod update_session;
 pub(crate) mod usage;
 pub(crate) mod validation;
 pub(crate) mod waits;
@@ -23,19 +21,19 @@ use kraft_protocol::util::{
 };
 use smallvec::SmallVec;
 
-use crate::State;
-use crate::connection::copies::{Copies, CopyRelation};
-use crate::connection::fetch::{FetchOffsetChange, FetchState};
-use crate::connection::parties::{ClientRole, Parties};
-use crate::connection::request_ids::RequestIds;
-use crate::connection::session::Session;
-use crate::connection::tls::Encryption;
-use crate::connection::transport::{Closing, TransportState};
-use crate::connection::usage::ConnectionUsage;
-use crate::connection::validation::Validation;
+use self::copies::{Copies, CopyRelation};
+use self::fetch::{FetchOffsetChange, FetchState};
+use self::parties::{ClientRole, Parties};
+use self::request_ids::RequestIds;
+use self::session::Session;
+use self::tls::Encryption;
+use self::transport::{Closing, TransportState};
+use self::usage::ConnectionUsage;
+use self::validation::Validation;
 use crate::facts::{ClientKey, ForwardedClient, PartitionKey, RequestInfo};
 use crate::latency::LatencyState;
 use crate::latency::tracker::LatencyTracker;
+use crate::state::State;
 use crate::thresholds::STALE;
 
 /// The data that is kept of a request until its response arrives.

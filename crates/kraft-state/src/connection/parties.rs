@@ -18,7 +18,7 @@ pub struct Parties {
     /// The client to which the connection was last added.
     pub(crate) recorded_client: Option<ClientKey>,
     /// The role of the client over time.
-    pub(super) roles: ValueHistory<ClientRole>,
+    pub(crate) roles: ValueHistory<ClientRole>,
     /// The API key of the last request that has proven the role; `None` if none has since the client id was set.
     pub(crate) role_proven_by: Option<i16>,
     /// The broker or quorum node that sends the requests, over time.

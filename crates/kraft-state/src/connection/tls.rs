@@ -4,7 +4,7 @@ use kraft_net::tls::TlsReader;
 use kraft_net::{DecryptionStatus, Side, TcpEvent, TcpFrame, seen};
 use kraft_protocol::util::ConnectionId;
 
-use crate::State;
+use crate::state::State;
 
 /// The TLS records of a connection, and whether their content is known.
 #[derive(Debug, Default)]

@@ -6,8 +6,8 @@ use kraft_net::{Exchange, Framer};
 use kraft_protocol::util::{Endpoint, TimeDelta, Timestamp};
 
 use super::{Connection, PendingRequest};
-use crate::State;
 use crate::facts::ClientKey;
+use crate::state::State;
 use crate::thresholds::{LATE_RESPONSE, MIN_OUTAGE_TIME, STALE};
 
 /// The packet that a client has waited for.

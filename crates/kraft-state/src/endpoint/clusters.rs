@@ -8,11 +8,11 @@ use kraft_protocol::schema::messages::{
 use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, NameOrigin, PduId, PduRef, is_loopback};
 use kraft_protocol::views::MetadataResponse;
 
-use crate::State;
+use super::EndpointState;
 use crate::capture::gaps::Senders;
 use crate::connection::parties::ClusterEvidence;
-use crate::endpoint::EndpointState;
 use crate::facts::{ClientKey, RequestInfo, TopicPartition, metadata};
+use crate::state::State;
 
 /// The maximum number of clusters that have a [`ClusterView`].
 const MAX_CLUSTERS: usize = 100;

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use kraft_net::DnsMessage;
 use kraft_protocol::util::{Cache, ConnectionId, Endpoint, Name, NameKind};
 
-use crate::State;
+use crate::state::State;
 
 /// The maximum number of entries in each map.
 const MAX_ADDRESSES: usize = 2_000;

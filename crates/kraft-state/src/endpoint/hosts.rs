@@ -8,8 +8,8 @@ use std::net::IpAddr;
 use foldhash::HashMap;
 use kraft_protocol::util::{Endpoint, FrameRef, Name, Timestamp, is_loopback};
 
-use crate::State;
 use crate::cluster::key::ClusterKey;
+use crate::state::State;
 
 /// Identifies a set of related hosts by a representative host. The value is only valid until the next message, which
 /// may merge sets.

@@ -6,7 +6,7 @@ use foldhash::HashSet;
 use kraft_net::{DnsKind, DnsMessage, without_search_domains};
 use kraft_protocol::util::{Cache, FrameRef, Timestamp};
 
-use crate::endpoint::advertised::hash_host_name;
+use super::advertised::hash_host_name;
 use crate::occurrences::Occurrences;
 use crate::thresholds::{MAX_SEARCH_DOMAIN_DELAY, SHORTEST_CONNECT_TIMEOUT};
 

@@ -15,13 +15,14 @@ use kraft_net::TlsSession;
 use kraft_net::ports::{is_common_broker_port, resembles_default_port};
 use kraft_protocol::util::{Endpoint, Name, NameKind, is_loopback};
 
-use crate::endpoint::advertised::{AdvertisedBroker, AdvertisedListeners};
-use crate::endpoint::clusters::ClusterViews;
-use crate::endpoint::hosts::RelatedHosts;
-use crate::endpoint::lookups::Lookups;
-use crate::endpoint::server::Servers;
-use crate::endpoint::survey::{ClientAndServer, Survey};
-use crate::{Connection, State};
+use self::advertised::{AdvertisedBroker, AdvertisedListeners};
+use self::clusters::ClusterViews;
+use self::hosts::RelatedHosts;
+use self::lookups::Lookups;
+use self::server::Servers;
+use self::survey::{ClientAndServer, Survey};
+use crate::connection::Connection;
+use crate::state::State;
 
 /// The facts about addresses, across all connections to them.
 #[derive(Debug, Default)]

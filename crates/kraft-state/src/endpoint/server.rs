@@ -5,8 +5,8 @@ use kraft_protocol::util::{
     BoundedMap, Cache, ConnectionId, Endpoint, FrameRef, Name, NameTable, PduId, Timestamp, is_loopback,
 };
 
-use crate::State;
 use crate::cluster::quorum_node::QuorumNodeId;
+use crate::state::State;
 use crate::thresholds::MIN_SUSTAINED_TIME;
 
 /// The maximum number of servers that are stored.

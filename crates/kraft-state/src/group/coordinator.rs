@@ -4,9 +4,9 @@ use foldhash::HashMap;
 use kraft_protocol::util::{Direction, Endpoint, Name, Timestamp};
 
 use super::{ConsumerGroup, GroupMember, GroupMembers, GroupProgress, Groups};
-use crate::State;
 use crate::facts::ClientKey;
 use crate::facts::group::REBALANCE_IN_PROGRESS;
+use crate::state::State;
 use crate::thresholds::STALE;
 
 /// The broker that coordinates a group.
@@ -63,7 +63,7 @@ impl ConsumerGroup {
 
     /// Forgets the members and commits of a group that comes back from a coordinator outside the capture. If the capture
     /// follows the members to the next one, nothing is lost.
-    pub(super) fn forget_if_outdated(&mut self, now: Timestamp) {
+    pub(crate) fn forget_if_outdated(&mut self, now: Timestamp) {
         let Coordinator::Moved(moved_at) = self.coordinator else {
             return;
         };

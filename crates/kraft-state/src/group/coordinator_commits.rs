@@ -8,8 +8,8 @@
 use kraft_protocol::util::{Cache, Endpoint, Name, TimeDelta, Timestamp};
 
 use super::CommittedOffset;
-use crate::State;
 use crate::facts::TopicPartition;
+use crate::state::State;
 
 /// The maximum number of [`CommitSeries`] that are stored.
 const MAX_SERIES: usize = 2_000;

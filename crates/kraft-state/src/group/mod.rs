@@ -1,11 +1,9 @@
 //! The state of consumer groups: their members, their rebalances, and their consumer lag.
 
-mod coordinator;
+pub(crate) mod coordinator;
 mod coordinator_commits;
 pub(crate) mod offsets;
 pub(crate) mod rebalance;
-pub(crate) mod update_group;
-pub(crate) mod update_rebalance;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,16 +17,17 @@ use kraft_protocol::util::{
 };
 
 use self::coordinator::Coordinator;
+use self::coordinator_commits::CoordinatorCommits;
+use self::rebalance::Rebalances;
+use crate::connection::Connection;
 use crate::facts::{ClientKey, FetchedPartition, MemberId, MemberTimeouts, PartitionKey, TopicPartition};
-use crate::group::coordinator_commits::CoordinatorCommits;
-use crate::group::rebalance::Rebalances;
 use crate::occurrences::{Occurrences, RepeatedOffset, UsualDelay};
 use crate::partition::log_end::LogEnd;
+use crate::state::State;
 use crate::thresholds::{
     ADDED_LAG, LARGE_LAG, LATE_RESPONSE, LONG_WAIT, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, MISSED_COMMITS,
     MONITORING_INTERVAL, REPEATED, STALE, WINDOW,
 };
-use crate::{Connection, State};
 
 /// The maximum number of groups that are stored.
 const MAX_GROUPS: usize = 100_000;
@@ -150,7 +149,7 @@ pub struct GroupMember {
     /// The member's last request to the coordinator.
     pub last_request: PduRef,
     /// The time of the member's JoinGroup request, while it waits for the response.
-    joining_since: Option<Timestamp>,
+    pub(crate) joining_since: Option<Timestamp>,
     /// The connection of `last_request`.
     pub connection: ConnectionId,
     /// The number of assigned partitions, and the response with the assignment. `None` in a share group.
@@ -229,7 +228,7 @@ impl GroupMembers {
     }
 
     /// Records since when a known member waits for a JoinGroup response, or with `None`, that it no longer does.
-    fn set_joining(&mut self, id: MemberId, since: Option<Timestamp>) {
+    pub(crate) fn set_joining(&mut self, id: MemberId, since: Option<Timestamp>) {
         let Some(member) = self.by_id.get_mut(&id) else { return };
         self.session_ends.remove(&(member.session_end(), id));
         member.joining_since = since;
@@ -310,7 +309,7 @@ impl GroupMembers {
     }
 
     /// Whether the session of any member has not expired.
-    fn is_any_live(&self, now: Timestamp) -> bool {
+    pub(crate) fn is_any_live(&self, now: Timestamp) -> bool {
         self.session_ends.last().is_some_and(|(end, _)| now < *end)
     }
 
@@ -993,7 +992,7 @@ pub struct ConsumerGroup {
     /// Whether a Fetch response to the group has had records.
     pub has_received: bool,
     /// The broker that coordinates the group.
-    coordinator: Coordinator,
+    pub(crate) coordinator: Coordinator,
     /// The last request of a member that had [lost its coordinator](crate::State::has_lost_coordinator). Its commits
     /// before that may have failed, or may have gone to another broker.
     pub reconnected_at: Option<PduId>,
@@ -1001,7 +1000,7 @@ pub struct ConsumerGroup {
     /// stuck consumer does not update this.
     pub occupied_since: Option<PduRef>,
     /// The time of the last request of a member that had joined.
-    active_at: Option<Timestamp>,
+    pub(crate) active_at: Option<Timestamp>,
     /// The client that joined last.
     pub last_joined: Option<ClientKey>,
     /// The messages since a client has begun to wait for an assignment; `None` if none waits. Unlike the history of
@@ -1075,7 +1074,7 @@ impl ConsumerGroup {
     }
 
     /// Records a response that shows a member of a group which had none.
-    fn record_first_member(&mut self, response: PduRef) {
+    pub(crate) fn record_first_member(&mut self, response: PduRef) {
         if self.active_at.is_none_or(|at| response.time - at >= MIN_OUTAGE_TIME) {
             self.occupied_since = Some(response);
         }

@@ -6,8 +6,8 @@ use foldhash::HashMap;
 use kraft_protocol::util::{ConnectionId, Name, Timestamp};
 
 use super::{ConsumerGroup, GroupMember, GroupProgress, consumer_lag};
-use crate::State;
 use crate::facts::{ClientKey, TopicPartition};
+use crate::state::State;
 use crate::thresholds::{MONITORING_INTERVAL, STALE};
 
 /// The numbers of `kafka-consumer-groups.sh --describe` for one partition. Each is `None` if it is unknown or outdated.

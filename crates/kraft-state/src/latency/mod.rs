@@ -7,7 +7,6 @@ pub(crate) mod breakdown;
 pub(crate) mod followers;
 pub(crate) mod patterns;
 pub(crate) mod tracker;
-pub mod update_latency;
 pub(crate) mod windows;
 
 use kraft_net::RttEstimator;

@@ -10,8 +10,8 @@ use kraft_protocol::util::{BoundedMap, Cache, PduId, PduRef, Timestamp};
 
 use super::breakdown::{BreakdownKey, LatencyBreakdown};
 use super::patterns::ClientPatterns;
-use crate::Occurrences;
 use crate::facts::ClientKey;
+use crate::occurrences::Occurrences;
 use crate::thresholds::{LATENCY_WINDOW, MIN_SLOW_PERIOD, MIN_SUSTAINED_TIME};
 
 /// The maximum number of open windows. Beyond it, the oldest end early.
@@ -36,7 +36,7 @@ pub struct ClientSums {
 
 impl ClientSums {
     /// Counts an exchange, and returns the breakdown to which it has to be added. Returns `None` if there are too many.
-    pub(super) fn breakdown_for(&mut self, key: BreakdownKey, at: PduRef) -> Option<&mut LatencyBreakdown> {
+    pub(crate) fn breakdown_for(&mut self, key: BreakdownKey, at: PduRef) -> Option<&mut LatencyBreakdown> {
         self.exchanges.record(at);
         let index = match self
             .breakdowns
@@ -82,7 +82,7 @@ pub struct LatencyWindows {
 
 impl LatencyWindows {
     /// The sums to which an exchange of a client has to be added. Opens a window if it has none.
-    pub(super) fn sums_of(&mut self, client: ClientKey, at: PduRef) -> impl Iterator<Item = &mut ClientSums> {
+    pub(crate) fn sums_of(&mut self, client: ClientKey, at: PduRef) -> impl Iterator<Item = &mut ClientSums> {
         let window = self.open.entry(client).or_insert_with(|| {
             self.starts.push_back((at.time, client));
             let has_paused = |period: &ClientSums| (at.time - period.exchanges.last.time).abs() > LATENCY_WINDOW;

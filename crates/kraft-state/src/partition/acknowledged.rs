@@ -6,8 +6,8 @@
 use kraft_protocol::util::{Endpoint, PduId};
 
 use super::{LastAppend, Logs, Truncation};
-use crate::State;
 use crate::facts::{ClientKey, Facts, TopicPartition};
+use crate::state::State;
 use crate::thresholds::{LONG_AGO, WINDOW};
 
 /// The appends to a partition since the start of the capture, or since its topic was created.
@@ -22,7 +22,7 @@ pub(crate) struct AcknowledgedOffsets {
 }
 
 /// The offsets of a partition, if a Produce `request` goes to another server than that of the last append.
-pub(super) fn at_other_server(
+pub(crate) fn at_other_server(
     target: TopicPartition,
     request: &Facts,
     state: &State,
@@ -38,7 +38,7 @@ pub(super) fn at_other_server(
 }
 
 /// Records an append at `offset`, and a truncation if another broker had got that far `before` the records were sent.
-pub(super) fn on_append(
+pub(crate) fn on_append(
     target: TopicPartition,
     offset: i64,
     before: Option<AcknowledgedOffsets>,

@@ -8,8 +8,8 @@ use kraft_protocol::schema::messages::{DELETE_TOPICS_RESPONSE, METADATA_RESPONSE
 use kraft_protocol::util::{Cache, Endpoint, Name, NameKind, PduRef, Timestamp};
 
 use super::topic::{DELETED_TOPIC_ERRORS, TopicSize};
-use crate::State;
 use crate::facts::{ClientKey, Facts, TopicPartition};
+use crate::state::State;
 use crate::thresholds::MIN_SUSTAINED_TIME;
 use crate::timeline::changes::Change;
 

@@ -1,6 +1,6 @@
 //! The progress of each consumer and producer in each partition.
 
-mod acknowledged;
+pub(crate) mod acknowledged;
 pub(crate) mod appends;
 pub(crate) mod lags;
 mod lifetimes;
@@ -11,26 +11,24 @@ pub(crate) mod rejections;
 pub(crate) mod replicas;
 pub(crate) mod topic;
 mod transactions;
-pub mod update_accounts;
-pub(crate) mod update_progress;
 
 use kraft_protocol::decode::{Codec, records, schema_registry};
 use kraft_protocol::util::{BoundedMap, Cache, ConnectionId, Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
 
+use self::acknowledged::AcknowledgedOffsets;
+use self::appends::Appends;
+use self::lags::FetchLags;
+use self::lifetimes::TopicLifetimes;
+use self::log_end::LogEnds;
+use self::producer_account::ProducerAccounts;
+use self::reader_account::ReaderAccounts;
+use self::rejections::RejectionsByProducer;
+use self::replicas::ReplicaSets;
+use self::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
+use self::transactions::TransactionLengths;
 use crate::facts::{ClientKey, FetchedPartition, PartitionKey, TopicPartition};
 use crate::group::{LagSample, LagTrend};
 use crate::occurrences::RepeatedOffset;
-use crate::partition::acknowledged::AcknowledgedOffsets;
-use crate::partition::appends::Appends;
-use crate::partition::lags::FetchLags;
-use crate::partition::lifetimes::TopicLifetimes;
-use crate::partition::log_end::LogEnds;
-use crate::partition::producer_account::ProducerAccounts;
-use crate::partition::reader_account::ReaderAccounts;
-use crate::partition::rejections::RejectionsByProducer;
-use crate::partition::replicas::ReplicaSets;
-use crate::partition::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
-use crate::partition::transactions::TransactionLengths;
 use crate::thresholds::{MIN_OUTAGE_TIME, NOTICEABLE_DELAY, REPEATED};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
@@ -140,7 +138,7 @@ pub enum Logs {
 
 impl Truncation {
     /// The truncation that a later append shows by reusing an offset. Each append comes with its producer.
-    fn between(
+    pub(crate) fn between(
         (client, earlier): (ClientKey, LastAppend),
         (later_client, later): (ClientKey, LastAppend),
     ) -> Truncation {
@@ -228,7 +226,11 @@ pub struct ProducedPartition {
 
 impl ProducedPartition {
     /// The progress after the first append of a producer.
-    const fn new(append: LastAppend, response: PduRef, expired_timestamp: Option<Timestamp>) -> ProducedPartition {
+    pub(crate) const fn new(
+        append: LastAppend,
+        response: PduRef,
+        expired_timestamp: Option<Timestamp>,
+    ) -> ProducedPartition {
         ProducedPartition {
             first_offset: append.offset,
             first_response: response,
@@ -267,7 +269,7 @@ pub struct PendingResume {
     /// Whether the consumer has since asked for the latest offset with ListOffsets.
     pub(crate) has_sought_end: bool,
     /// The OffsetFetch response.
-    response: PduId,
+    pub(crate) response: PduId,
 }
 
 impl PendingResume {
@@ -289,7 +291,7 @@ pub struct LastFetch {
     /// The PDU with the response.
     pub response: PduRef,
     /// The offset that the consumer fetched from.
-    fetch_offset: i64,
+    pub(crate) fetch_offset: i64,
     /// The offset after the records in the response.
     pub next_offset: i64,
     /// The log start offset, if the response has it.

@@ -51,7 +51,7 @@ enum Outcome {
 }
 
 /// The result of a batch, for those who follow rejections.
-pub(super) enum BatchResult {
+pub(crate) enum BatchResult {
     /// The broker has acknowledged the batch of this request.
     Acknowledged(BatchOutline, PduRef),
     /// The broker has left the batch out of its log.
@@ -214,14 +214,14 @@ impl ProducerAccount {
     }
 
     /// What another broker had acknowledged when the records of a `request` were sent.
-    pub(super) fn acknowledged_before(&self, request: PduId) -> Option<AcknowledgedOffsets> {
+    pub(crate) fn acknowledged_before(&self, request: PduId) -> Option<AcknowledgedOffsets> {
         let batch = self.open.iter().find(|batch| batch.request.pdu == request)?;
         batch.before.as_deref().copied()
     }
 
     /// Counts the result for a request. A response that comes too late still proves that the records were appended.
     /// Returns `None` if the batch is unknown, or may be in the log despite an error.
-    pub(super) fn add_result(&mut self, request: PduId, error: i64, response: &Facts) -> Option<BatchResult> {
+    pub(crate) fn add_result(&mut self, request: PduId, error: i64, response: &Facts) -> Option<BatchResult> {
         let Some(index) = self.open.iter().position(|batch| batch.request.pdu == request) else {
             self.acknowledged = None;
             self.failed = None;

@@ -5,7 +5,7 @@ use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, OffsetRange
 use smallvec::SmallVec;
 
 use super::ConsumedPartition;
-use crate::NodeId;
+use crate::cluster::key::NodeId;
 use crate::facts::{AcquiredRecords, ClientKey, FetchedPartition, PartitionKey, TopicPartition};
 use crate::occurrences::Occurrences;
 use crate::thresholds::MANY_DELIVERIES;

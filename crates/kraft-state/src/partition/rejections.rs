@@ -11,10 +11,10 @@ use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::util::{BoundedMap, ConnectionId, Name, PduRef};
 
-use crate::State;
 use crate::facts::redirects::{OUT_OF_ORDER, is_unavailable};
 use crate::facts::{ClientKey, Facts, PartitionEntry, TopicPartition};
 use crate::occurrences::Occurrences;
+use crate::state::State;
 use crate::thresholds::{LATE_RESPONSE, STALE};
 
 /// The maximum number of pairs of a producer and a partition whose rejections are followed.

@@ -4,10 +4,11 @@ use std::ops::Range;
 
 use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameTable, PduRef, TimeDelta, Timestamp};
 
+use crate::cluster::key::{ClusterKey, NodeId};
 use crate::facts::{BrokerIds, Facts, IsrUpdate, NO_LEADER, TopicPartition};
 use crate::occurrences::Occurrences;
+use crate::state::State;
 use crate::thresholds::METADATA_AGE;
-use crate::{ClusterKey, NodeId, State};
 
 /// The maximum number of replicated partitions that are stored, and of deleted topics.
 const MAX_PARTITIONS: usize = 200_000;

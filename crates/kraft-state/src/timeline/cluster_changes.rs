@@ -9,11 +9,11 @@ use std::mem::{Discriminant, discriminant};
 use foldhash::quality::FixedState;
 use kraft_protocol::util::{BoundedMap, Cache, FrameRef, Name, NameTable, PduRef, Timestamp};
 
+use super::changes::{Change, ClusterChangeId};
 use crate::facts::{ChangeSubject, ChangeValue, ClientKey, ClusterChange, Facts, NO_LEADER};
 use crate::partition::replicas::PartitionChange;
+use crate::state::{State, Transition};
 use crate::thresholds::{SAME_EVENT, TRANSIT};
-use crate::timeline::changes::{Change, ClusterChangeId};
-use crate::{State, Transition};
 
 /// The maximum number of changes that are stored.
 pub const MAX_CLUSTER_CHANGES: usize = 2_000;

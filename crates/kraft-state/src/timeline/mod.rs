@@ -3,8 +3,8 @@
 pub(crate) mod changes;
 pub(crate) mod cluster_changes;
 
-use crate::timeline::changes::Changes;
-use crate::timeline::cluster_changes::ClusterChanges;
+use self::changes::Changes;
+use self::cluster_changes::ClusterChanges;
 
 /// The changes that messages have shown, in capture order.
 #[derive(Debug, Default)]

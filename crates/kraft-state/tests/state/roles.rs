@@ -1,4 +1,4 @@
-//! Tests `kraft_state::connection::update_role`.
+//! Tests `kraft_state::update::role`.
 
 use kafka_protocol::messages::{AlterPartitionRequest, ApiVersionsRequest, FetchRequest, MetadataRequest};
 use kafka_protocol::protocol::Request;

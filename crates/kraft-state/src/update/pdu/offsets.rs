@@ -4,9 +4,10 @@ use kraft_protocol::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_RE
 use kraft_protocol::views::{FetchRequest, View};
 
 use super::{DecodedPdu, MessageBody};
+use crate::connection::PendingRequest;
 use crate::facts::{FetchConfig, fetch};
-use crate::partition::update_progress;
-use crate::{PendingRequest, State, update_latency};
+use crate::state::State;
+use crate::update::{latency, progress};
 
 impl DecodedPdu<'_> {
     /// Applies the offsets in a Fetch or Produce message. Its [facts](DecodedPdu::facts) need them.
@@ -20,11 +21,11 @@ impl DecodedPdu<'_> {
 
         if let Some(request) = body.view.cast::<FetchRequest>() {
             self.record_unanswered_fetch(state);
-            update_latency::on_follower_fetch(self.partitions, self.pdu.connection, self.pdu.frame.time, state);
+            latency::on_follower_fetch(self.partitions, self.pdu.connection, self.pdu.frame.time, state);
             self.record_fetch_offsets(request, pending, state);
         } else if id == FETCH_RESPONSE.id {
             self.record_lags(state);
-            update_latency::on_follower_response(self.partitions, self.pdu.connection, state);
+            latency::on_follower_response(self.partitions, self.pdu.connection, state);
         } else if id == PRODUCE_RESPONSE.id {
             self.record_produced_offsets(state);
         }
@@ -112,9 +113,9 @@ impl DecodedPdu<'_> {
         let request = exchange.fact.info.produce();
 
         let is_too_late = self.pdu.is_too_late(connection);
-        update_progress::on_produce_response(self.partitions, response, is_too_late, client, server, request, state);
+        progress::on_produce_response(self.partitions, response, is_too_late, client, server, request, state);
         if request.is_some_and(|request| request.is_acks_all) {
-            update_latency::find_slowest_follower(self.partitions, self.pdu.connection, exchange.sent_at, state);
+            latency::find_slowest_follower(self.partitions, self.pdu.connection, exchange.sent_at, state);
         }
     }
 }

@@ -7,10 +7,10 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{Name, TimeDelta, Timestamp};
 
-use super::rebalance::{Assignee, JoinStage, MemberLabel, RebalanceStart, RebalanceTrigger, TriggerKind};
-use crate::State;
 use crate::facts::group::{CLASSIC_PROTOCOL, MEMBER_ID_REQUIRED, REBALANCE_IN_PROGRESS, protocol_of};
 use crate::facts::{Facts, GroupRequest, GroupResponse, MemberAction, MemberId, PendingGroupRequest, TopicPartition};
+use crate::group::rebalance::{Assignee, JoinStage, MemberLabel, RebalanceStart, RebalanceTrigger, TriggerKind};
+use crate::state::State;
 
 /// The time by which a request on one connection may overtake an earlier one on another connection.
 const REORDERING: TimeDelta = TimeDelta::from_secs(1);

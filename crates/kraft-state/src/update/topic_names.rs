@@ -7,12 +7,12 @@ use kraft_protocol::bytes::StructView;
 use kraft_protocol::util::{NameKind, PduId, PduRef};
 use kraft_protocol::views::{TopicNamingResponse, View};
 
-use super::partition::producer_account::ProducerAccount;
-use super::partition::reader_account::ReaderAccount;
-use super::partition::rejections::Rejections;
-use super::partition::{ConsumedPartition, ProducedPartition};
-use super::{State, Transition};
 use crate::facts::TopicPartition;
+use crate::partition::producer_account::ProducerAccount;
+use crate::partition::reader_account::ReaderAccount;
+use crate::partition::rejections::Rejections;
+use crate::partition::{ConsumedPartition, ProducedPartition};
+use crate::state::{State, Transition};
 
 /// The number of merges that are always done immediately. Each merge visits all partitions, so further merges are
 /// rate-limited by `PDUS_PER_MERGE`.

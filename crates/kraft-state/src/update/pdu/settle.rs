@@ -7,8 +7,10 @@ use kraft_protocol::schema::messages::API_VERSIONS_REQUEST;
 use kraft_protocol::util::Direction;
 
 use super::{DecodedPdu, Dissection, Pdu};
+use crate::capture::coverage::{UnreadExample, UnreadReason, count_with_example};
+use crate::connection::Connection;
+use crate::state::State;
 use crate::thresholds::MAX_NORMAL_WAIT;
-use crate::{Connection, State, UnreadExample, UnreadReason, count_with_example};
 
 impl DecodedPdu<'_> {
     /// Records how much of a checked PDU was read. `is_doubtful` says that it is invalid, perhaps only because earlier bytes

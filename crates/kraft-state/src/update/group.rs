@@ -7,10 +7,7 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{BoundedMap, Name, NameKind};
 
-use super::coordinator::Coordinator;
-use super::update_rebalance;
-use super::{Assignment, GroupDescription, GroupMember, GroupState, record_lag, record_state};
-use crate::State;
+use super::rebalance;
 use crate::client::Membership;
 use crate::facts::group::{
     CLASSIC_PROTOCOL, DUPLICATE_INSTANCE_ERRORS, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
@@ -18,6 +15,9 @@ use crate::facts::group::{
 use crate::facts::{
     DescribedGroup, Facts, GroupRequest, GroupResponse, LeavingMember, MemberAction, MemberId, PendingGroupRequest,
 };
+use crate::group::coordinator::Coordinator;
+use crate::group::{Assignment, GroupDescription, GroupMember, GroupState, record_lag, record_state};
+use crate::state::State;
 use crate::timeline::changes::{Change, GroupChange};
 
 /// The error codes that show that the server is the group's coordinator, and with which a rebalance goes on.
@@ -39,7 +39,7 @@ pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut Stat
             group.reconnected_at = Some(facts.id);
         }
     }
-    update_rebalance::on_request(facts, request, &pending, state);
+    rebalance::on_request(facts, request, &pending, state);
 
     let client = state.clients.all.entry(facts.client);
     let mut membership = Membership::after_request(client.membership, pending.group, facts.id, &state.names);
@@ -224,7 +224,7 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
     }
     if error == 0 {
         let assigned = response.assigned_partitions(&state.names);
-        update_rebalance::on_success(facts, request, response, assigned.as_ref(), state);
+        rebalance::on_success(facts, request, response, assigned.as_ref(), state);
         on_success(facts, request, response, state);
         record_protocol(facts, request, response, state);
         if assigned.is_some() || response.may_hide_assignment() {
@@ -236,7 +236,7 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
             }
         }
     } else {
-        update_rebalance::on_error(facts, request, response, state);
+        rebalance::on_error(facts, request, response, state);
         on_error(facts, request, error, state);
     }
     // A successful commit does not clear the last error, because a member may still commit after it was told to rejoin.

@@ -5,8 +5,6 @@ use kraft_protocol::util::{Endpoint, Name, NameKind, PduRef, TimeDelta};
 use kraft_protocol::views::{ListOffsetsRequest, ListOffsetsResponse, OffsetFetchResponse};
 use smallvec::SmallVec;
 
-use super::log_end::EndSample;
-use super::{LastAppend, LastFetch, Logs, PendingResume, ProducedPartition, TransactionStart, Truncation};
 use crate::client::FetchHistory;
 use crate::facts::{
     ChangeSubject, ChangeValue, ClientKey, Facts, FetchedPartition, PartitionEntry, PendingCommit, ProduceInfo,
@@ -16,7 +14,9 @@ use crate::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restar
 use crate::latency::patterns::CommitProgress;
 use crate::latency::tracker::FetchStats;
 use crate::occurrences::{RepeatedOffset, UsualDelay};
-use crate::{State, Transition};
+use crate::partition::log_end::EndSample;
+use crate::partition::{LastAppend, LastFetch, Logs, PendingResume, ProducedPartition, TransactionStart, Truncation};
+use crate::state::{State, Transition};
 
 impl State {
     /// Whether a consumer has gone back to an offset, and has not requested another one since. Its position is then

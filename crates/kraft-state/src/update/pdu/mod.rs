@@ -23,8 +23,10 @@ use kraft_protocol::schema::{self, MessageSpec, header};
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, PduId, PduRef, TimeDelta};
 use kraft_protocol::views::{ApiVersionsResponse, View};
 
+use crate::connection::validation::ThrottleDoubt;
+use crate::connection::{Connection, PendingRequest};
 use crate::facts::{ClientKey, ForwardedClient, PartitionEntry, produce};
-use crate::{Connection, PendingRequest, State, ThrottleDoubt};
+use crate::state::State;
 
 /// A PDU and its position in the capture.
 #[derive(Clone, Copy, Debug)]

@@ -4,8 +4,10 @@ use kraft_protocol::bytes::Fault;
 use kraft_protocol::util::FindingId;
 
 use super::{DecodedPdu, first_fatal_fault};
+use crate::connection::PendingRequest;
+use crate::connection::validation::LastViolation;
 use crate::facts::PartitionEntry;
-use crate::{LastViolation, PendingRequest, State};
+use crate::state::State;
 
 impl DecodedPdu<'_> {
     /// Records whether the connection is still read correctly, and whether it has recovered from a violation.

@@ -9,11 +9,11 @@ use std::hash::Hash;
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Name, Timestamp};
 
-use crate::State;
 use crate::connection::parties::ClientRole;
 use crate::facts::ClientKey;
 use crate::group::{ConsumerGroup, GroupProgress, GroupState};
 use crate::partition::reader_account::ReaderId;
+use crate::state::State;
 use crate::thresholds::WINDOW;
 
 /// The number of partitions that take about as much memory as a client or a group itself.

@@ -7,8 +7,8 @@ use kraft_protocol::util::{Direction, PduId};
 use kraft_protocol::views::{AnyMessage, Body, fetch_response};
 
 use super::DecodedPdu;
-use crate::connection::RoutineRequest;
-use crate::{PendingRequest, State};
+use crate::connection::{PendingRequest, RoutineRequest};
+use crate::state::State;
 
 impl DecodedPdu<'_> {
     /// Notes in `pending` whether a request may be idle, or records that a response is.

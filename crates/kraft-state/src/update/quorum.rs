@@ -6,20 +6,23 @@ use kraft_protocol::schema::messages::FETCH_RESPONSE;
 use kraft_protocol::util::{Direction, Name};
 use kraft_protocol::views::{Body, View};
 
-use super::broker::LogReader;
-use super::quorum::{Attempts, ControllerRegistrations, Leader, NodeState, Quorum, Resignation, SnapshotFetch};
-use super::quorum_node::{DuplicateProgress, QuorumNode, QuorumNodeId};
-use super::raft::{follows_another_leader, is_duplicate_node, log_fetch, named_leader, resigned_leader};
+use crate::cluster::broker::LogReader;
+use crate::cluster::quorum::{
+    Attempts, ControllerRegistrations, Leader, NodeState, Quorum, Resignation, SnapshotFetch,
+};
+use crate::cluster::quorum_node::{DuplicateProgress, QuorumNode, QuorumNodeId};
+use crate::cluster::raft::{follows_another_leader, is_duplicate_node, log_fetch, named_leader, resigned_leader};
 use crate::connection::parties::Requester;
 use crate::connection::session::Session;
-use crate::facts::quorum::{self, UNKNOWN_SERVER_ERROR};
+use crate::facts::quorum::UNKNOWN_SERVER_ERROR;
 use crate::facts::{
     ChangeSubject, ChangeValue, Facts, LogRecord, PendingQuorumRequest, QuorumContent, QuorumMessage, RequestInfo,
-    VoterChange,
+    VoterChange, quorum,
 };
+use crate::occurrences::Occurrences;
+use crate::state::{State, Transition};
 use crate::thresholds::{QUIET, REPEATED, SAME_EVENT};
 use crate::timeline::changes::Change;
-use crate::{Occurrences, State, Transition};
 
 /// The error codes that prove that a server has accepted the cluster id of a request, because it checks that first.
 const CLUSTER_ID_ACCEPTED: [i64; 4] = [

@@ -7,12 +7,11 @@ use kraft_protocol::schema::{self, CONTROLLER_APIS};
 use kraft_protocol::util::{ConnectionId, PduId};
 use kraft_protocol::views::View;
 
-use crate::State;
 use crate::connection::parties::ClientRole;
 use crate::connection::usage::is_regular_api;
-use crate::facts::Facts;
 use crate::facts::fetch::read_replica_id;
-use crate::facts::quorum;
+use crate::facts::{Facts, quorum};
+use crate::state::State;
 
 /// The APIs with which the controller of a ZooKeeper cluster sends its decisions to the brokers.
 const CONTROL_APIS: [i16; 3] = [

@@ -3,11 +3,11 @@
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::views::{ApiVersionsRequest, View};
 
-use super::session::SaslTurn;
-use super::update_role;
-use crate::State;
+use super::role;
+use crate::connection::session::SaslTurn;
 use crate::facts::{ApiVersions, Facts, Library, SaslStep, raft_node_id, versions};
 use crate::occurrences::Occurrences;
+use crate::state::State;
 
 /// Applies an ApiVersions request, which may name the client's software (KIP-511).
 pub(crate) fn on_api_versions_request(facts: &Facts, request: ApiVersionsRequest, state: &mut State) {
@@ -65,7 +65,7 @@ pub(crate) fn on_api_versions_response(facts: &Facts, api_versions: &ApiVersions
 /// Applies an ApiVersions response that lists the APIs of a controller.
 fn on_controller_found(facts: &Facts, state: &mut State) {
     state.record_controller(facts.server, facts.now);
-    update_role::on_controller_found(facts, state);
+    role::on_controller_found(facts, state);
     let Some(client) = state.clients.all.get_mut(&facts.client) else {
         return;
     };

@@ -3,10 +3,10 @@
 use foldhash::HashSet;
 use kraft_protocol::util::{ConnectionId, PduId};
 
-use crate::State;
 use crate::cluster::broker::Broker;
 use crate::latency::Timings;
 use crate::partition::lags::FetchLags;
+use crate::state::State;
 
 /// The budget of in-flight requests that all connections share. In a capture without responses, every request stays in
 /// flight.

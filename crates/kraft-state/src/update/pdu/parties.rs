@@ -4,7 +4,7 @@ use kraft_protocol::schema;
 use kraft_protocol::util::{Direction, PduId};
 
 use super::{Dissection, NewPdu, Pdu};
-use crate::State;
+use crate::state::State;
 
 /// At the first request on a connection, and at its first workload request: marks the two hosts as related, and records
 /// that they exchange requests or have finished bootstrapping.

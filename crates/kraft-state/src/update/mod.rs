@@ -1,23 +1,34 @@
 //! Updates the state from a message.
 
+pub mod accounts;
+mod broker;
+mod client;
+pub(crate) mod departed;
+mod eviction;
+pub(crate) mod group;
+pub mod latency;
+mod metadata_log;
+pub mod pdu;
+mod progress;
+mod quorum;
+mod rebalance;
+mod role;
+mod session;
+mod topic_names;
+
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::Direction;
 use kraft_protocol::views::{AlterPartitionResponse, AnyMessage, Body, ProduceRequest, View};
 
-use super::State;
-use super::partition::replicas::{IsrReport, IsrSource};
-use super::topic_names::merge_named_topics;
-use crate::client::update_client;
-use crate::cluster::{update_broker, update_log, update_quorum};
-use crate::connection::update_session;
+use self::topic_names::merge_named_topics;
+use crate::connection::fetch::is_fetch_api;
 use crate::facts::group::described_groups;
 use crate::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, leader_address};
 use crate::facts::{
     Facts, IsrUpdate, MessageContent, OffsetCommit, PendingCommit, ProduceInfo, RequestInfo, ResponseError, admin,
 };
-use crate::group::update_group;
-use crate::is_fetch_api;
-use crate::partition::update_progress;
+use crate::partition::replicas::{IsrReport, IsrSource};
+use crate::state::State;
 
 /// The requests with which a client looks up a topic, a group or a transactional id.
 const LOOKUP_REQUESTS: [u16; 3] = [
@@ -77,15 +88,15 @@ pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
         info = RequestInfo::Commit(Box::new(PendingCommit { commit, member }));
     } else if let RequestInfo::Commit(pending) = facts.request_info {
         if facts.is_complete {
-            update_progress::on_commit_response(facts, pending, state);
+            progress::on_commit_response(facts, pending, state);
         }
     }
 
     if let Some((message, cluster)) = facts.quorum_message {
-        info = update_quorum::on_message(facts, message, cluster, state);
+        info = quorum::on_message(facts, message, cluster, state);
     }
 
-    update_log::on_message(facts, state);
+    metadata_log::on_message(facts, state);
     merge_named_topics(facts.id, state);
     info
 }
@@ -124,28 +135,28 @@ fn apply_redirect(facts: &Facts, error: &ResponseError, state: &mut State) {
 fn apply_content(facts: &Facts, state: &mut State) -> RequestInfo {
     match facts.content {
         MessageContent::Registration(registration) => {
-            update_broker::on_registration_request(facts, Some(registration), state);
+            broker::on_registration_request(facts, Some(registration), state);
             return RequestInfo::Registration(registration.clone());
         }
         MessageContent::Heartbeat(request) => {
-            update_broker::on_heartbeat_request(facts, request, state);
+            broker::on_heartbeat_request(facts, request, state);
             return RequestInfo::Heartbeat(*request);
         }
         MessageContent::GroupRequest(request) => {
-            return RequestInfo::Group(update_group::on_request(facts, request, state));
+            return RequestInfo::Group(group::on_request(facts, request, state));
         }
         MessageContent::Other if LOOKUP_REQUESTS.contains(&facts.kind.id) => {
-            return update_client::on_lookup_request(facts, state);
+            return client::on_lookup_request(facts, state);
         }
         MessageContent::Other if admin::REQUESTS.contains(&facts.kind.id) && facts.is_complete => {
             return RequestInfo::Admin(admin::requested(facts.message, &state.names).into());
         }
 
-        MessageContent::HeartbeatResponse(response) => update_broker::on_heartbeat_response(facts, response, state),
-        MessageContent::ApiVersions(versions) => update_session::on_api_versions_response(facts, versions, state),
-        MessageContent::Sasl(step) => update_session::on_sasl_step(facts, *step, state),
-        MessageContent::GroupResponse(response) => update_group::on_response(facts, response, state),
-        MessageContent::Fetched(partitions) => update_progress::on_fetch_response(facts, partitions, state),
+        MessageContent::HeartbeatResponse(response) => broker::on_heartbeat_response(facts, response, state),
+        MessageContent::ApiVersions(versions) => session::on_api_versions_response(facts, versions, state),
+        MessageContent::Sasl(step) => session::on_sasl_step(facts, *step, state),
+        MessageContent::GroupResponse(response) => group::on_response(facts, response, state),
+        MessageContent::Fetched(partitions) => progress::on_fetch_response(facts, partitions, state),
         MessageContent::Other => return apply_other(facts, state),
     }
     RequestInfo::Other
@@ -154,34 +165,34 @@ fn apply_content(facts: &Facts, state: &mut State) -> RequestInfo {
 /// Applies a message that has no [`MessageContent`]. For a request, returns the data to keep until its response.
 fn apply_other(facts: &Facts, state: &mut State) -> RequestInfo {
     match Body::new(facts.message) {
-        Body::ApiVersionsRequest(request) => update_session::on_api_versions_request(facts, request, state),
-        Body::SaslHandshakeResponse(_) => update_session::on_sasl_handshake_response(facts, state),
+        Body::ApiVersionsRequest(request) => session::on_api_versions_request(facts, request, state),
+        Body::SaslHandshakeResponse(_) => session::on_sasl_handshake_response(facts, state),
 
-        Body::BrokerRegistrationRequest(_) => update_broker::on_registration_request(facts, None, state),
-        Body::BrokerRegistrationResponse(response) => update_broker::on_registration_response(facts, response, state),
+        Body::BrokerRegistrationRequest(_) => broker::on_registration_request(facts, None, state),
+        Body::BrokerRegistrationResponse(response) => broker::on_registration_response(facts, response, state),
         Body::AlterPartitionResponse(response) if facts.is_complete => {
             on_alter_partition_response(facts, response, state);
         }
-        Body::EnvelopeResponse(_) => update_client::on_envelope_response(facts, state),
+        Body::EnvelopeResponse(_) => client::on_envelope_response(facts, state),
 
-        Body::MetadataResponse(response) => update_client::on_metadata_response(facts, response, state),
-        Body::InitProducerIdResponse(_) => update_client::on_init_producer_id_response(facts, state),
-        Body::FindCoordinatorResponse(response) => update_client::on_find_coordinator_response(facts, response, state),
+        Body::MetadataResponse(response) => client::on_metadata_response(facts, response, state),
+        Body::InitProducerIdResponse(_) => client::on_init_producer_id_response(facts, state),
+        Body::FindCoordinatorResponse(response) => client::on_find_coordinator_response(facts, response, state),
         Body::EndTxnRequest(_) => state.clients.all.entry(facts.client).transaction_end = facts.id,
-        Body::ListOffsetsRequest(request) => return update_progress::on_list_offsets_request(facts, request, state),
+        Body::ListOffsetsRequest(request) => return progress::on_list_offsets_request(facts, request, state),
         // These offsets may be out of date.
         Body::OffsetFetchResponse(_) | Body::ListOffsetsResponse(_) if facts.is_too_late => {}
-        Body::OffsetFetchResponse(response) => update_progress::on_offset_fetch_response(facts, response, state),
-        Body::ListOffsetsResponse(response) => update_progress::on_list_offsets_response(facts, response, state),
+        Body::OffsetFetchResponse(response) => progress::on_offset_fetch_response(facts, response, state),
+        Body::ListOffsetsResponse(response) => progress::on_list_offsets_response(facts, response, state),
         Body::DescribeGroupsResponse(response) => {
-            update_group::on_descriptions(facts, described_groups(response.into(), &state.names), state);
+            group::on_descriptions(facts, described_groups(response.into(), &state.names), state);
         }
         Body::ConsumerGroupDescribeResponse(response) => {
-            update_group::on_descriptions(facts, described_groups(response.into(), &state.names), state);
+            group::on_descriptions(facts, described_groups(response.into(), &state.names), state);
         }
         _ => {}
     }
-    update_client::record_topic_ids(facts, state);
+    client::record_topic_ids(facts, state);
     if let (RequestInfo::Admin(requested), true) = (facts.request_info, facts.is_complete) {
         // This response may have revealed the name of a topic id. Merge first, so that a deletion that the metadata log
         // has recorded by id is recognized as the same change.

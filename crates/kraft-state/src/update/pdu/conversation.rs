@@ -9,7 +9,11 @@ use kraft_protocol::schema::{self, header};
 use kraft_protocol::util::{Direction, PduId};
 
 use super::{Dissection, NewPdu, Pass, Pdu};
-use crate::{Connection, ReceivedResponse, SaslTurn, SentClientId, State, is_regular_api, is_workload_api};
+use crate::connection::Connection;
+use crate::connection::parties::SentClientId;
+use crate::connection::session::SaslTurn;
+use crate::connection::usage::{ReceivedResponse, is_regular_api, is_workload_api};
+use crate::state::State;
 
 /// The byte offset of the API key and version in a request, after the size prefix.
 const REQUEST_API_AT: usize = 4;

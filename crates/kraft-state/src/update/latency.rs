@@ -7,20 +7,22 @@ use kraft_protocol::decode::records::batch_headers;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduRef, TimeDelta, Timestamp};
 
-use super::LatencyState;
-use super::breakdown::{
-    BreakdownKey, ConnectionRole, EncryptedBreakdown, FetchCounters, LatencyBreakdown, PacketLoss, Phase, RequestStats,
-    SlowRequests, TimedResponses,
-};
-use super::followers::FollowerAck;
-use super::patterns::{ClientPatterns, ProduceSample, has_lingered};
-use super::tracker::{ExchangeLatency, ExchangeTimes, FetchStats, LatencyTracker, MessageTimes, ResponseOutcome};
-use crate::State;
 use crate::connection::fetch::is_fetch_api;
 use crate::connection::usage::{is_regular_api, is_workload_api};
 use crate::connection::{Connection, PendingRequest};
 use crate::facts::{FetchConfig, PartitionEntry};
+use crate::latency::LatencyState;
+use crate::latency::breakdown::{
+    BreakdownKey, ConnectionRole, EncryptedBreakdown, FetchCounters, LatencyBreakdown, PacketLoss, Phase, RequestStats,
+    SlowRequests, TimedResponses,
+};
+use crate::latency::followers::FollowerAck;
+use crate::latency::patterns::{ClientPatterns, ProduceSample, has_lingered};
+use crate::latency::tracker::{
+    ExchangeLatency, ExchangeTimes, FetchStats, LatencyTracker, MessageTimes, ResponseOutcome,
+};
 use crate::occurrences::Occurrences;
+use crate::state::State;
 use crate::thresholds::{BUSY_PAUSE, NOTICEABLE_DELAY};
 
 /// The APIs whose service time includes replication, because the coordinator writes them to an internal topic.

@@ -8,10 +8,14 @@ use kraft_protocol::util::{PduRef, TimeDelta};
 use super::parties::count_header;
 use super::settle::settle_copy;
 use super::{DecodedPdu, MessageBody, copies};
-use crate::connection::update_role::{self, RoleEvidence};
+use crate::connection::PendingRequest;
+use crate::connection::validation::ThrottleDoubt;
 use crate::facts::{ForwardedClient, ResponseErrors};
+use crate::latency::tracker::MessageTimes;
+use crate::state::State;
 use crate::thresholds::STALE;
-use crate::{MessageTimes, PendingRequest, State, ThrottleDoubt, update_latency};
+use crate::update::role::RoleEvidence;
+use crate::update::{latency, role};
 
 /// A request that starts an exchange.
 struct NewExchange {
@@ -88,7 +92,7 @@ impl<'a> DecodedPdu<'a> {
                 body: self.body.as_ref().map(|body| &body.view),
                 is_complete: pending.is_complete,
             };
-            update_role::on_request(&evidence, self.pdu.connection, state);
+            role::on_request(&evidence, self.pdu.connection, state);
         }
         is_original
     }
@@ -184,7 +188,7 @@ impl<'a> DecodedPdu<'a> {
         } else if let Some(exchange) = &self.new_pdu.exchange {
             let connection = state.connection_mut(id);
             connection.record_response_start(exchange, pending.first_byte_at);
-            update_latency::on_exchange_end(exchange, Some(pending.first_byte_at), id, receiver, pdu_ref, state);
+            latency::on_exchange_end(exchange, Some(pending.first_byte_at), id, receiver, pdu_ref, state);
             state
                 .connection_mut(id)
                 .record_response_end(Some(exchange), pdu.frame.time);
@@ -196,15 +200,15 @@ impl<'a> DecodedPdu<'a> {
                 last_byte: pdu.frame.time,
             };
             let connection = state.connection_mut(id);
-            exchange.fact.shares_segment = update_latency::on_request(key, times, connection);
+            exchange.fact.shares_segment = latency::on_request(key, times, connection);
 
             if self.expects_response {
                 connection.exchanges.add_request(request.correlation_id, exchange);
             } else if connection.exchanges.next_expected().is_none() {
-                update_latency::on_exchange_end(&exchange, None, id, pdu.sender, pdu_ref, state);
+                latency::on_exchange_end(&exchange, None, id, pdu.sender, pdu_ref, state);
             }
         } else if dissection.kind == PduKind::Message && !self.is_request() {
-            update_latency::on_unmatched_response(id, receiver, pdu_ref, state);
+            latency::on_unmatched_response(id, receiver, pdu_ref, state);
             state.connection_mut(id).record_response_end(None, pdu.frame.time);
             // Long after the start of the capture, its request was more likely dropped than sent before.
             let is_late = pdu.frame.time - state.capture.coverage.start > STALE;

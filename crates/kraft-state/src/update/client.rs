@@ -8,12 +8,12 @@ use kraft_protocol::schema::messages::{CREATE_TOPICS_RESPONSE, FIND_COORDINATOR_
 use kraft_protocol::util::{Endpoint, Name, NameKind, TimeDelta};
 use kraft_protocol::views::{FindCoordinatorResponse, MetadataResponse};
 
-use super::{BootstrapAttempts, RejectedForward, TransactionalProducer};
-use crate::State;
+use super::topic_names::record_topic_names;
+use crate::client::{BootstrapAttempts, RejectedForward, TransactionalProducer};
 use crate::facts::{BrokerAddress, BrokerList, Facts, IsrUpdate, RequestInfo, metadata};
 use crate::partition::replicas::{IsrReport, IsrSource};
 use crate::partition::topic::{PERSISTENT_ERRORS, UNKNOWN_TOPIC};
-use crate::topic_names::record_topic_names;
+use crate::state::State;
 
 /// Applies a request that looks up a topic, a group or a transactional id. Returns the data to keep for its response.
 pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo {

@@ -7,19 +7,19 @@ use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, PduRef, is_loopback};
 use kraft_protocol::views::{AnyMessage, BrokerRegistrationRequest, BrokerRegistrationResponse, View};
 
-use super::broker::{
+use super::quorum::record_supported_level;
+use crate::cluster::broker::{
     AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, ProcessId, RegistrationAttempt,
 };
-use super::heartbeat::{Heartbeat, HeartbeatHistory};
-use super::life_cycle::BrokerEvent;
-use super::listeners::Listener;
-use super::process::{BrokerProcess, is_final_error};
-use super::update_quorum::record_supported_level;
-use crate::State;
+use crate::cluster::heartbeat::{Heartbeat, HeartbeatHistory};
 use crate::cluster::key::NodeId;
+use crate::cluster::life_cycle::BrokerEvent;
+use crate::cluster::listeners::Listener;
+use crate::cluster::process::{BrokerProcess, is_final_error};
 use crate::connection::parties::Requester;
 use crate::facts::{Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, offline_directories};
 use crate::occurrences::Occurrences;
+use crate::state::State;
 use crate::thresholds::HEARTBEAT_JITTER;
 use crate::timeline::changes::{BrokerChange, Change};
 

@@ -3,13 +3,13 @@
 use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE};
 use kraft_protocol::util::PduId;
 
-use super::acknowledged;
-use super::producer_account::{BatchResult, Duplicates, ProducerAccount};
-use super::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
-use super::rejections::{BatchOutline, Rejections};
 use crate::facts::{ClientKey, Facts, FetchedPartition, PartitionEntry, TopicPartition};
+use crate::partition::acknowledged;
+use crate::partition::producer_account::{BatchResult, Duplicates, ProducerAccount};
+use crate::partition::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
+use crate::partition::rejections::{BatchOutline, Rejections};
+use crate::state::{State, Transition};
 use crate::thresholds::LATE_RESPONSE;
-use crate::{State, Transition};
 
 /// Counts the partitions of a message, before the other updates.
 pub fn apply(facts: &Facts, state: &mut State) {

@@ -7,13 +7,13 @@ use kraft_protocol::schema::messages::{FETCH_RESPONSE, PARTITION_CHANGE_RECORD};
 use kraft_protocol::util::{Name, PduRef, Timestamp};
 use kraft_protocol::views::{PartitionChangeRecord, View};
 
-use super::broker::{BrokerStatus, LoggedRegistration};
-use super::key::NodeId;
-use super::life_cycle::BrokerEvent;
-use crate::State;
+use crate::cluster::broker::{BrokerStatus, LoggedRegistration};
+use crate::cluster::key::NodeId;
+use crate::cluster::life_cycle::BrokerEvent;
 use crate::facts::log::decode_record;
 use crate::facts::{Facts, IsrUpdate, LogEntry, LogRecord, admin};
 use crate::partition::replicas::{IsrReport, IsrSource};
+use crate::state::State;
 use crate::timeline::changes::{BrokerChange, Change};
 
 /// Applies the part of the metadata log that a message contains, if any.

@@ -1,0 +1,124 @@
+//! The state as a whole, and the transitions that a message causes in it.
+
+use kraft_protocol::util::{Name, NameTable, Timestamp};
+
+use crate::capture::CaptureState;
+use crate::client::Clients;
+use crate::cluster::ClusterState;
+use crate::cluster::key::NodeId;
+use crate::cluster::life_cycle::LifeCycleSteps;
+use crate::connection::Connections;
+use crate::endpoint::EndpointState;
+use crate::facts::{ChangeSubject, TopicPartition};
+use crate::group::Groups;
+use crate::latency::LatencyState;
+use crate::partition::PartitionState;
+use crate::partition::producer_account::Duplicates;
+use crate::partition::reader_account::{ReaderChange, ReaderKey};
+use crate::partition::replicas::PartitionChange;
+use crate::timeline::TimelineState;
+use crate::update::departed::Evicted;
+
+/// The last known state of all clusters, brokers, clients and connections.
+#[derive(Debug, Default)]
+pub struct State {
+    /// The time of the frame that is being dissected. Between frames, the time that the capture has reached.
+    pub now: Timestamp,
+    /// The interned names of hosts, clients, topics and so on.
+    pub names: NameTable,
+    /// The names at the end of the capture, if the host has read ahead. Only [`State::topic_names`] uses them.
+    pub final_names: Option<Box<NameTable>>,
+    /// The transitions in the current message. The analysis hands them to the checks, and clears them.
+    pub transitions: Vec<Transition>,
+
+    /// The extent, the clock and the gaps of the capture, and the index of its PDUs.
+    pub capture: CaptureState,
+    /// The TCP connections, with their sessions and in-flight requests.
+    pub connections: Connections,
+    /// The addresses that clients try, or that brokers advertise.
+    pub endpoints: EndpointState,
+    /// The producers, consumers and tools, each across its connections.
+    pub clients: Clients,
+    /// The members, committed offsets and rebalances of groups.
+    pub groups: Groups,
+    /// The topics, their replicas, and the progress of producers and consumers in them.
+    pub partitions: PartitionState,
+    /// The brokers, the quorum and the metadata log.
+    pub cluster: ClusterState,
+    /// The latency breakdowns and request patterns of clients.
+    pub latency: LatencyState,
+    /// The changes in the other parts that the report lists as events.
+    pub timeline: TimelineState,
+    /// The departed clients and empty groups that the other parts no longer have.
+    pub evicted: Evicted,
+}
+
+impl State {
+    /// The table in which an export looks up topic ids. Its handles are not those of [`State::names`].
+    pub fn topic_names(&self) -> &NameTable {
+        self.final_names.as_deref().unwrap_or(&self.names)
+    }
+
+    /// Forgets the transitions of a message, after they were checked.
+    #[inline]
+    pub fn clear_transitions(&mut self) {
+        self.transitions.clear();
+        // One huge response must not keep its memory.
+        self.transitions.shrink_to(1024);
+    }
+
+    /// The number of evicted entries of each kind, with the name of the kind in the report.
+    /// [`Coverage`] counts the evictions that lose messages.
+    pub fn evictions(&self) -> [(&'static str, u64); 8] {
+        let fetch_offsets: u64 = self
+            .connections()
+            .map(|connection| connection.fetch.offsets.evictions())
+            .sum();
+        [
+            ("names", self.names.evictions()),
+            ("servers", self.endpoints.evicted()),
+            (
+                "clients",
+                self.clients.evicted()
+                    + self.latency.breakdowns.evictions()
+                    + self.latency.encrypted.evictions()
+                    + self.latency.patterns.evictions()
+                    + self.latency.windows.periods.evictions(),
+            ),
+            ("groups or their members", self.groups.evicted()),
+            ("topics or partitions", self.partitions.evicted() + fetch_offsets),
+            ("brokers or nodes", self.cluster.node_evictions()),
+            ("clusters or their metadata", self.cluster.cluster_evictions()),
+            ("events", self.timeline.changes.evicted()),
+        ]
+    }
+}
+
+/// A state change that the current message has caused. The checks cannot derive it from the state before the message,
+/// because one response may have many records about the same broker or partition.
+#[derive(Debug)]
+pub enum Transition {
+    /// A broker, given by its cluster and id, has gone on in its life cycle.
+    Broker(NodeId, LifeCycleSteps),
+    /// A node has repeated an attempt to get the metadata log, or has made progress after several attempts.
+    Attempts(NodeId),
+    /// The leader or the ISR of a partition has changed.
+    Partition(PartitionChange),
+    /// The account of a reader has changed.
+    Reader(ReaderKey, ReaderChange),
+    /// An account has moved from this key to the share group of its consumer.
+    ReaderRenamed(ReaderKey),
+    /// A response has shown that records of this partition are still waiting for a commit of this group after a long
+    /// time.
+    GroupWaits(Name, TopicPartition),
+    /// The committed offset of this group has advanced after a long time, or for the first time.
+    GroupResumed(Name, TopicPartition),
+    /// The lag of the consumer that has got the response may have kept growing in this partition.
+    LagGrew(TopicPartition),
+    /// The names of some topic ids have become known, and the state of those topics is now stored under their names.
+    TopicsNamed,
+    /// A producer has sent records that may now be in the log twice.
+    Duplicates(Duplicates),
+    /// A change of the cluster has undone the previous one.
+    Reverted(ChangeSubject),
+}
