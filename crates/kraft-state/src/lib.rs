@@ -28,11 +28,13 @@ mod client;
 mod cluster;
 mod connection;
 mod endpoint;
+mod evicted;
 pub mod facts;
 mod group;
 mod latency;
 mod occurrences;
 mod partition;
+mod query;
 mod state;
 pub mod thresholds;
 mod timeline;
@@ -41,7 +43,6 @@ mod update;
 pub use capture::coverage::{
     ByteAccount, Coverage, Frontend, Reassembly, UnreadBytes, UnreadExample, UnreadReason, count_with_example,
 };
-pub use capture::gaps::Senders;
 pub use client::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName, is_like_broker};
 pub use client::{Client, Membership};
 pub use cluster::activity::ClusterActivity;
@@ -58,9 +59,7 @@ pub use cluster::quorum::{
     Resignation, SnapshotFetch,
 };
 pub use cluster::quorum_node::{QuorumNode, QuorumNodeId};
-pub use cluster::raft::LostLeader;
-pub use cluster::status::ProcessStatus;
-pub use cluster::{Cluster, DEFAULT_SESSION_TIMEOUT, MAX_BROKERS, raft};
+pub use cluster::{Cluster, DEFAULT_SESSION_TIMEOUT, MAX_BROKERS};
 pub use connection::copies::{CopyStatus, OriginalsOnly};
 pub use connection::fetch::is_fetch_api;
 pub use connection::parties::{ClientRole, Requester};
@@ -68,17 +67,12 @@ pub use connection::session::{SaslTurn, Session};
 pub use connection::transport::Closing;
 pub use connection::usage::{is_regular_api, is_workload_api};
 pub use connection::validation::LastViolation;
-pub use connection::waits::Awaited;
 pub use connection::{Connection, PendingRequest, RequestedPartitions};
 pub use endpoint::advertised::AdvertisedBroker;
 pub use endpoint::hosts::{HostFacts, HostSet};
 pub use endpoint::lookups::LookupSeries;
 pub use endpoint::server::{AcceptedCluster, Server, ServerKind, is_ipv6};
 pub use endpoint::survey::{ClientAndServer, FailedHandshakes, SurveyedSegment};
-pub use endpoint::unidentified::{
-    TlsHint, UnidentifiedTls, has_assumed_port, may_be_peer_name, may_be_sought, may_be_sought_name, tls_servers,
-};
-pub use group::offsets::CurrentOffsets;
 pub use group::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
 pub use group::{
     Assignment, BackwardCommits, ClientOccurrences, CommitTrend, CommittedOffset, ConsumerGroup, GroupDescription,
@@ -99,9 +93,18 @@ pub use partition::rejections::LostRecords;
 pub use partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange, ShrunkIsr};
 pub use partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
 pub use partition::{ConsumedPartition, LastFetch, Logs, ProducedPartition, RecordDefect, Truncation};
+pub use query::capture::Senders;
+pub use query::consumer_lag::CurrentOffsets;
+pub use query::departed::ClientsAndGroups;
+pub use query::raft;
+pub use query::raft::LostLeader;
+pub use query::status::ProcessStatus;
+pub use query::unidentified::{
+    TlsHint, UnidentifiedTls, has_assumed_port, may_be_peer_name, may_be_sought, may_be_sought_name, tls_servers,
+};
+pub use query::waits::Awaited;
 pub use state::{State, Transition};
 pub use timeline::changes::{BrokerChange, Change, ChangeId, ElectionRound, GroupChange};
 pub use timeline::cluster_changes::{Author, MAX_CLUSTER_CHANGES, MAX_LISTED, RecordedChange};
-pub use update::departed::ClientsAndGroups;
 pub use update::group::SERVING_CODES;
 pub use update::{accounts as update_accounts, apply_identity, apply_message, latency as update_latency, pdu};

@@ -9,6 +9,7 @@ use crate::cluster::key::NodeId;
 use crate::cluster::life_cycle::LifeCycleSteps;
 use crate::connection::Connections;
 use crate::endpoint::EndpointState;
+use crate::evicted::Evicted;
 use crate::facts::{ChangeSubject, TopicPartition};
 use crate::group::Groups;
 use crate::latency::LatencyState;
@@ -17,7 +18,6 @@ use crate::partition::producer_account::Duplicates;
 use crate::partition::reader_account::{ReaderChange, ReaderKey};
 use crate::partition::replicas::PartitionChange;
 use crate::timeline::TimelineState;
-use crate::update::departed::Evicted;
 
 /// The last known state of all clusters, brokers, clients and connections.
 #[derive(Debug, Default)]
@@ -65,32 +65,6 @@ impl State {
         self.transitions.clear();
         // One huge response must not keep its memory.
         self.transitions.shrink_to(1024);
-    }
-
-    /// The number of evicted entries of each kind, with the name of the kind in the report.
-    /// [`Coverage`] counts the evictions that lose messages.
-    pub fn evictions(&self) -> [(&'static str, u64); 8] {
-        let fetch_offsets: u64 = self
-            .connections()
-            .map(|connection| connection.fetch.offsets.evictions())
-            .sum();
-        [
-            ("names", self.names.evictions()),
-            ("servers", self.endpoints.evicted()),
-            (
-                "clients",
-                self.clients.evicted()
-                    + self.latency.breakdowns.evictions()
-                    + self.latency.encrypted.evictions()
-                    + self.latency.patterns.evictions()
-                    + self.latency.windows.periods.evictions(),
-            ),
-            ("groups or their members", self.groups.evicted()),
-            ("topics or partitions", self.partitions.evicted() + fetch_offsets),
-            ("brokers or nodes", self.cluster.node_evictions()),
-            ("clusters or their metadata", self.cluster.cluster_evictions()),
-            ("events", self.timeline.changes.evicted()),
-        ]
     }
 }
 

@@ -1,17 +1,11 @@
 //! Tracks when the capture has missed traffic, and which hosts that affects.
-//!
-//! Something that was not seen only proves anything if the capture would have shown it. The engine asks this module
-//! before it accepts such a claim.
 
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 use kraft_net::Side;
-use kraft_protocol::util::{Cache, ConnectionId, Endpoint, FrameRef, Name, PduId, Timestamp};
+use kraft_protocol::util::{Cache, ConnectionId, Endpoint, FrameRef, Name, Timestamp};
 
-use crate::cluster::key::ClusterKey;
-use crate::facts::ClientKey;
-use crate::group::GroupMember;
 use crate::state::State;
 use crate::thresholds::{SAME_EVENT, STALE};
 
@@ -20,32 +14,17 @@ const MAX_HOSTS: usize = 10_000;
 /// The maximum number of periods with dropped packets that are told apart.
 const MAX_DROPS: usize = 1_000;
 
-/// The senders whose connections a claim depends on.
-#[derive(Clone, Copy, Debug)]
-pub enum Senders {
-    /// The clients on a host. A gap may hide the client id of a connection, so they count together.
-    Host(Name),
-    /// The brokers and controllers of a cluster, any of which may tell its state.
-    Nodes(ClusterKey),
-}
-
-impl From<ClientKey> for Senders {
-    fn from(client: ClientKey) -> Senders {
-        Senders::Host(client.host)
-    }
-}
-
 /// The latest gaps in Kafka's connections: dropped packets, packets that a snap length has cut, and unreadable bytes.
 #[derive(Debug, Default)]
 pub struct RecentGaps {
     /// For each client host, the frame that shows its last gap.
-    by_host: Cache<Name, FrameRef, MAX_HOSTS>,
+    pub(crate) by_host: Cache<Name, FrameRef, MAX_HOSTS>,
     /// The client hosts of which a connection was decrypted.
     pub(crate) decrypted_hosts: Cache<Name, (), MAX_HOSTS>,
     /// The API keys of the messages with an unknown version, each with their server.
     pub unknown_versions: Cache<(i16, Endpoint), (), MAX_HOSTS>,
     /// The last gap of a host that was evicted from `by_host`.
-    evicted: Option<FrameRef>,
+    pub(crate) evicted: Option<FrameRef>,
     /// The periods in which the capture has dropped packets of any connection, in order.
     drops: VecDeque<RangeInclusive<Timestamp>>,
 }
@@ -69,21 +48,13 @@ impl RecentGaps {
         }
     }
 
-    fn has_drop_between(&self, start: Timestamp, end: Timestamp) -> bool {
+    pub(crate) fn has_drop_between(&self, start: Timestamp, end: Timestamp) -> bool {
         let index = self.drops.partition_point(|drop| *drop.end() <= start);
         self.drops.get(index).is_some_and(|drop| *drop.start() < end)
     }
 }
 
 impl State {
-    /// The frame that the capture has reached.
-    pub const fn latest_frame(&self) -> FrameRef {
-        FrameRef {
-            frame: self.capture.coverage.frames,
-            time: self.now,
-        }
-    }
-
     /// Records that the frame `at` shows a gap in a connection.
     pub fn record_gap(&mut self, id: ConnectionId, at: FrameRef) {
         let connection = self.connection_mut(id);
@@ -138,63 +109,6 @@ impl State {
         if let Some((_, evicted)) = self.capture.gaps.by_host.insert(host, at) {
             self.capture.gaps.evicted = Some(evicted);
         }
-    }
-
-    /// The frame that ends the last gap in the connections of some senders. An interruption of the whole capture counts, too.
-    pub fn last_gap(&self, senders: Senders) -> Option<FrameRef> {
-        let own = match senders {
-            Senders::Host(host) => self
-                .capture
-                .gaps
-                .by_host
-                .get(&host)
-                .copied()
-                .or(self.capture.gaps.evicted),
-            Senders::Nodes(cluster) => self.host_in(cluster).and_then(|host| self.host_facts(host).node_gap),
-        };
-        own.into_iter()
-            .chain(self.capture.clock.resumed_at())
-            .max_by_key(|gap| gap.frame)
-    }
-
-    /// The [last gap](State::last_gap), if it lies after `since`.
-    pub fn gap_after(&self, senders: Senders, since: FrameRef) -> Option<FrameRef> {
-        self.last_gap(senders).filter(|gap| gap.frame > since.frame)
-    }
-
-    /// Whether the capture would have each message that some senders have sent or received after `since`.
-    pub fn would_show(&self, senders: Senders, since: FrameRef) -> bool {
-        // Nodes keep exchanging messages, so a later segment reveals any drop on their connections. A client may have
-        // exited, and then no later segment reveals that its last packets were dropped.
-        let may_lack_end = match senders {
-            Senders::Host(host) => self.may_lack_end_after(since) || self.is_mostly_unobserved(host, since.time),
-            Senders::Nodes(_) => false,
-        };
-        !may_lack_end && self.gap_after(senders, since).is_none()
-    }
-
-    /// Applies [`State::would_show`] to the time after `pdu`. Returns `true` if the frame of that PDU is unknown.
-    pub fn would_show_after(&self, senders: Senders, pdu: PduId) -> bool {
-        let since = self.capture.pdus.frame_ref(pdu);
-        since.is_none_or(|since| self.would_show(senders, since))
-    }
-
-    /// Whether the capture may have dropped the end of a connection whose last segment is `last`. Only a later segment
-    /// shows a gap, so this checks whether packets of any connection were dropped shortly after `last`.
-    pub fn may_lack_end_after(&self, last: FrameRef) -> bool {
-        self.capture.gaps.has_drop_between(last.time, last.time + STALE)
-    }
-
-    /// Whether the last captured request of a group member is really its last one.
-    pub fn would_show_requests_of(&self, member: &GroupMember) -> bool {
-        !self.has_lost_coordinator(member) && self.would_show(member.client.into(), member.last_request.frame_ref())
-    }
-
-    /// Whether the capture shows that a group member has been silent for its session timeout, without waiting for a broker.
-    pub fn has_timed_out(&self, member: &GroupMember) -> bool {
-        member.is_session_expired(self.now)
-            && self.would_show_requests_of(member)
-            && self.awaited_by(member.client, member.last_request.time).is_none()
     }
 }
 

@@ -1,18 +1,15 @@
 //! The capture itself: its extent, its clock, and the traffic that it lacks.
 
-mod byte_account;
 pub(crate) mod coverage;
 pub(crate) mod gaps;
 mod unobserved;
 
 use kraft_net::ports::Ports;
 use kraft_net::{CaptureClock, PduIndex, SnapLength, SnapshotReassembler};
-use kraft_protocol::util::{TimeDelta, Timestamp};
 
 use self::coverage::Coverage;
 use self::gaps::RecentGaps;
 use self::unobserved::Unobserved;
-use crate::state::State;
 
 /// The facts about the capture as a whole, which tell how far its evidence can be trusted.
 #[derive(Debug, Default)]
@@ -26,18 +23,11 @@ pub struct CaptureState {
     /// The latest places at which the capture lacks traffic.
     pub gaps: RecentGaps,
     /// The connections whose files have ended.
-    unobserved: Unobserved,
+    pub(crate) unobserved: Unobserved,
     /// The snap length. Only a host that cannot reassemble truncated segments records it.
     pub snap: SnapLength,
     /// The index of all PDUs.
     pub pdus: PduIndex,
     /// The metadata snapshots that are being fetched.
     pub snapshots: SnapshotReassembler,
-}
-
-impl State {
-    /// The time that has passed since `time`, or since the last interruption of the capture if that is later.
-    pub fn silence_since(&self, time: Timestamp) -> TimeDelta {
-        self.capture.clock.observed_time(time, self.now)
-    }
 }

@@ -3,17 +3,16 @@
 use foldhash::HashMap;
 use kraft_protocol::util::{ConnectionId, FrameRef, Name, Timestamp};
 
-use crate::connection::Connection;
 use crate::state::State;
-use crate::thresholds::{MAX_NORMAL_WAIT, SAME_EVENT, STALE};
+use crate::thresholds::STALE;
 
 /// The frames at which the capture of some connections has ended.
 #[derive(Debug, Default)]
 pub(crate) struct Unobserved {
     /// By the index of the TCP stream.
-    streams: HashMap<u32, FrameRef>,
+    pub(crate) streams: HashMap<u32, FrameRef>,
     /// For each host, the earliest end among the connections that it has opened and was still using.
-    hosts: HashMap<Name, Timestamp>,
+    pub(crate) hosts: HashMap<Name, Timestamp>,
 }
 
 impl State {
@@ -36,22 +35,5 @@ impl State {
             }
         }
         self.capture.unobserved = unobserved;
-    }
-
-    /// The time up to which the capture would show the packets of a connection.
-    pub fn observed_until(&self, connection: &Connection) -> Timestamp {
-        let stream = connection.transport.stream;
-        let end = stream.and_then(|stream| self.capture.unobserved.streams.get(&stream));
-        end.map_or(self.now, |end| end.time.min(self.now))
-    }
-
-    /// Whether too much of the time after `since` lies beyond the end of the capture of a host's connections to tell
-    /// that it was silent. Captures never end at quite the same time, so a short rest does not matter.
-    pub(super) fn is_mostly_unobserved(&self, host: Name, since: Timestamp) -> bool {
-        let Some(&end) = self.capture.unobserved.hosts.get(&host) else {
-            return false;
-        };
-        let observed = end - since;
-        observed < MAX_NORMAL_WAIT && self.now - end > observed.max(SAME_EVENT)
     }
 }

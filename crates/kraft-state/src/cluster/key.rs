@@ -6,7 +6,7 @@ use kraft_protocol::util::{Name, NameKind};
 
 /// Identifies a cluster for the whole capture: by its id, or by one of its hosts if its nodes were seen before that id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ClusterKey(pub(super) Name);
+pub struct ClusterKey(pub(crate) Name);
 
 impl ClusterKey {
     /// The node with this `node.id` in the cluster.
@@ -31,11 +31,11 @@ pub struct NodeId {
 
 /// The keys of all clusters. No entry ever changes. The name table bounds their number, so none is evicted.
 #[derive(Debug, Default)]
-pub(super) struct ClusterKeys {
+pub(crate) struct ClusterKeys {
     /// The key of each cluster id and placeholder in the messages of nodes.
-    pub(super) by_name: HashMap<Name, ClusterKey>,
+    pub(crate) by_name: HashMap<Name, ClusterKey>,
     /// The cluster id of each key, as far as those messages have one.
-    pub(super) ids: HashMap<ClusterKey, Name>,
+    pub(crate) ids: HashMap<ClusterKey, Name>,
     /// The host of the first server of each cluster.
-    pub(super) hosts: HashMap<ClusterKey, Name>,
+    pub(crate) hosts: HashMap<ClusterKey, Name>,
 }

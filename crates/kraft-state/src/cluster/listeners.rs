@@ -43,7 +43,7 @@ impl Listeners {
     }
 
     /// The last owner of an address in `cluster`. If that is unknown or has none, this is the [latest](Self::latest).
-    pub(super) fn in_cluster(&self, cluster: Option<ClusterKey>, address: Endpoint) -> Option<Listener> {
+    pub(crate) fn in_cluster(&self, cluster: Option<ClusterKey>, address: Endpoint) -> Option<Listener> {
         let owners = self.by_address.get(&address)?;
         let own = owners.iter().find(|owner| Some(owner.broker.cluster) == cluster);
         own.or(owners.last()).copied()

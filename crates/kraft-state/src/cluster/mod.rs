@@ -3,7 +3,6 @@
 pub(crate) mod activity;
 pub(crate) mod broker;
 pub(crate) mod heartbeat;
-mod identity;
 pub(crate) mod key;
 pub(crate) mod life_cycle;
 pub(crate) mod listeners;
@@ -11,21 +10,19 @@ pub(crate) mod log;
 pub(crate) mod process;
 pub(crate) mod quorum;
 pub(crate) mod quorum_node;
-pub mod raft;
-pub(crate) mod status;
 
-use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
+use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, TimeDelta};
 use smallvec::SmallVec;
 
 use self::activity::Activities;
-use self::broker::{Broker, BrokerStatus, LogReader};
-use self::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
+use self::broker::{Broker, LogReader};
+use self::heartbeat::SessionTimeoutBounds;
 use self::key::{ClusterKey, ClusterKeys, NodeId};
 use self::life_cycle::{BrokerEvent, LifeCycleSteps};
 use self::listeners::Listeners;
 use self::log::MetadataLog;
 use self::process::{Brokers, Stage};
-use self::quorum::{Leader, Quorums};
+use self::quorum::Quorums;
 use self::quorum_node::QuorumNodes;
 use crate::state::{State, Transition};
 use crate::timeline::changes::{BrokerChange, Change};
@@ -51,7 +48,7 @@ pub struct ClusterState {
     /// The `broker.session.timeout.ms` that the user has configured, if any. The capture may show another one.
     pub assumed_timeout: Option<TimeDelta>,
     /// The key of each cluster.
-    keys: ClusterKeys,
+    pub(crate) keys: ClusterKeys,
     /// The latest activity of each cluster.
     pub(crate) activities: Activities,
     /// The addresses that brokers have registered.
@@ -165,40 +162,8 @@ impl Controllers {
 
 /// Brokers and their session timeouts.
 impl State {
-    /// The record of a broker, or `None` if no message has named it. The name of its cluster may be a placeholder.
-    pub fn broker(&self, cluster: Name, id: i32) -> Option<&Broker> {
-        self.cluster.brokers.all.get(&self.node_in(cluster, id))
-    }
-
     pub(crate) fn broker_mut(&mut self, cluster: Name, id: i32) -> &mut Broker {
         self.cluster.brokers.all.entry(self.node_in(cluster, id))
-    }
-
-    /// The time at which the broker with this listener seems to have exited without a controlled shutdown. `cluster` is
-    /// the one that had the address at the time in question, if that is known.
-    pub fn exit_of_broker_at(&self, cluster: Option<ClusterKey>, address: Endpoint) -> Option<Timestamp> {
-        let listener = self.cluster.listeners.in_cluster(cluster, address)?;
-        Some(self.cluster.brokers.all.get(&listener.broker)?.disconnected?.time)
-    }
-
-    /// The time at which the broker that had this listener was first accepted without it. `cluster` is as in
-    /// [`exit_of_broker_at`](Self::exit_of_broker_at).
-    pub fn move_of_broker_at(&self, cluster: Option<ClusterKey>, address: Endpoint) -> Option<Timestamp> {
-        let listener = self.cluster.listeners.in_cluster(cluster, address)?;
-        let later = self
-            .cluster
-            .brokers
-            .accepted(listener.broker)
-            .filter(|process| process.first_pdu > listener.request);
-        later.filter_map(|process| Some(process.accepted?.0.time)).min()
-    }
-
-    /// The message that shows the end of a broker's controlled shutdown, unless another process has registered since.
-    pub fn completed_shutdown(&self, cluster: Name, id: i32) -> Option<PduId> {
-        let broker = self
-            .broker(cluster, id)
-            .filter(|broker| broker.status == BrokerStatus::Gone)?;
-        Some(broker.seen?.first.pdu)
     }
 
     /// Applies an event to a broker, and records the steps that it has taken.
@@ -226,75 +191,8 @@ impl State {
         }
     }
 
-    /// The best estimate of a cluster's `broker.session.timeout.ms`.
-    pub fn session_timeout_of(&self, cluster: Name) -> TimeDelta {
-        self.timeout_bounds(cluster).estimate(self.assumed_session_timeout())
-    }
-
-    /// The bounds on a cluster's session timeout.
-    pub(crate) fn timeout_bounds(&self, cluster: Name) -> SessionTimeoutBounds {
-        let bounds = self.cluster.timeouts.get(&self.cluster_key(cluster));
-        bounds.copied().unwrap_or_default()
-    }
-
-    /// Why the session of a broker in `cluster` has ended by `now`. Returns `None` if the capture does not show that.
-    pub fn session_end(&self, cluster: Name, history: &HeartbeatHistory, now: Timestamp) -> Option<SessionEnd> {
-        let bounds = self.timeout_bounds(cluster);
-        match history.session_end(now, &bounds, self.assumed_session_timeout())? {
-            SessionEnd::TimedOut(timeout) if self.capture.clock.observed_time(history.last.time, now) < timeout => None,
-            end => Some(end),
-        }
-    }
-
-    /// The session timeout to use unless the capture shows another one: the user's setting, or Kafka's default.
-    pub fn assumed_session_timeout(&self) -> TimeDelta {
-        self.cluster.assumed_timeout.unwrap_or(DEFAULT_SESSION_TIMEOUT)
-    }
-
     /// The bounds on a cluster's session timeout, which are added if it has none yet.
     pub(crate) fn timeout_bounds_mut(&mut self, cluster: Name) -> &mut SessionTimeoutBounds {
         self.cluster.timeouts.entry(self.cluster_key(cluster))
-    }
-
-    /// Whether a node is known to be a broker or a controller.
-    pub(crate) fn is_identified(&self, node: NodeId) -> bool {
-        matches!(self.cluster.log_readers.get(&node), Some(None))
-    }
-
-    /// Whether a node may be a broker. A node that is only known from a rejected fetch of the metadata log is assumed
-    /// to be a broker, unless it turns out to be a controller.
-    pub fn may_be_broker(&self, node: NodeId) -> bool {
-        let id = self.cluster.brokers.of_broker(node, self.capture.pdus.next_id());
-        id.and_then(|id| self.cluster.brokers.process(id))
-            .is_some_and(|process| self.is_broker(process))
-    }
-
-    /// A node that fetches the metadata log, or `None` if its messages or the log show what kind of node it is.
-    pub fn unidentified_log_reader(&self, node: NodeId) -> Option<LogReader> {
-        let reader = (*self.cluster.log_readers.get(&node)?)?;
-        let is_registered = self
-            .cluster
-            .brokers
-            .all
-            .get(&node)
-            .is_some_and(|broker| broker.logged.is_some());
-        if is_registered { None } else { Some(reader) }
-    }
-}
-
-/// The quorum and the metadata log.
-impl State {
-    /// The last known leader of a cluster's quorum, or `None` if there was none or the quorum has no leader now.
-    pub fn last_leader(&self, cluster: Name) -> Option<Leader> {
-        let quorum = self.quorum_of(self.cluster_key(cluster))?;
-        if quorum.leaderless().is_some() {
-            return None;
-        }
-        quorum.leader()
-    }
-
-    /// The metadata log of a cluster, or `None` if none of it was captured.
-    pub fn log(&self, cluster: Name) -> Option<&MetadataLog> {
-        self.cluster.logs.get(&cluster).filter(|log| log.has_records)
     }
 }

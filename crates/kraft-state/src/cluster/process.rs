@@ -60,9 +60,9 @@ pub struct BrokerProcess {
     /// or from its fetches of the metadata log.
     has_sent_request: bool,
     /// The controller that has rejected its fetch of the metadata log, before it has sent a registration.
-    pub(super) rejected_by: Option<Endpoint>,
+    pub(crate) rejected_by: Option<Endpoint>,
     /// The first PDU that shows the process.
-    pub(super) first_pdu: PduId,
+    pub(crate) first_pdu: PduId,
     /// The first response that accepted the registration, and the broker epoch in it.
     pub accepted: Option<(PduRef, i64)>,
 }

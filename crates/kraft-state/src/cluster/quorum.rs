@@ -717,7 +717,7 @@ impl Quorums {
 
     /// Moves everything that is stored under `placeholder` to the id that its cluster has got. Returns whether there was
     /// anything.
-    pub(super) fn rename_cluster(&mut self, placeholder: Name, id: Name) -> bool {
+    pub(crate) fn rename_cluster(&mut self, placeholder: Name, id: Name) -> bool {
         let Some(quorum) = self.quorums.remove(&placeholder) else {
             return false;
         };

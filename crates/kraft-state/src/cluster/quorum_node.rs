@@ -115,7 +115,7 @@ impl QuorumNodes {
     }
 
     /// Moves the nodes under `placeholder` to the id that their cluster has got.
-    pub(super) fn rename_cluster(&mut self, placeholder: Name, id: Name) {
+    pub(crate) fn rename_cluster(&mut self, placeholder: Name, id: Name) {
         let renamed = |node: QuorumNode| QuorumNode {
             cluster: if node.cluster == placeholder { id } else { node.cluster },
             ..node

@@ -16,9 +16,7 @@ use std::net::SocketAddr;
 use kraft_net::{ExpectedPdus, InFlightRequests, MessageHash, Segment, Side, TcpStreams, TlsSession};
 use kraft_protocol::decode::EchoedSecrets;
 use kraft_protocol::schema::messages::*;
-use kraft_protocol::util::{
-    ConnectionId, Direction, Endpoint, FindingId, FrameRef, Name, NumberedList, PduId, Timestamp,
-};
+use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FindingId, Name, NumberedList, PduId, Timestamp};
 use smallvec::SmallVec;
 
 use self::copies::{Copies, CopyRelation};
@@ -457,16 +455,6 @@ impl State {
         ConnectionId(self.connections.all.push(Box::new(connection)))
     }
 
-    /// The connection with this id. For an evicted connection, this is a closed stand-in.
-    pub fn connection(&self, id: ConnectionId) -> &Connection {
-        self.connections.get(id)
-    }
-
-    /// Whether a connection was not evicted.
-    pub fn has_connection(&self, id: ConnectionId) -> bool {
-        self.connections.all.get(id.0).is_some()
-    }
-
     /// The connection with this id, for updating.
     ///
     /// # Panics
@@ -485,16 +473,5 @@ impl State {
             .get_mut(id.0)
             .expect("an evicted connection gets no more data");
         (connection, &mut self.latency)
-    }
-
-    /// The last frame of a connection. Returns `None` without TCP headers.
-    pub fn last_frame_of(&self, connection: &Connection) -> Option<FrameRef> {
-        Some(self.connections.streams.get(connection.transport.stream?)?.last_frame)
-    }
-
-    /// All connections that were not evicted, except copies.
-    pub fn connections(&self) -> impl Iterator<Item = &Connection> {
-        let all = self.connections.all.values().map(Box::as_ref);
-        all.filter(|connection| !connection.is_copy())
     }
 }

@@ -29,7 +29,7 @@ pub struct ConnectionUsage {
     /// The latest response to any request; `None` until there is one.
     pub last_response: Option<ReceivedResponse>,
     /// The time at which the last late response began.
-    pub(super) late_response_at: Option<Timestamp>,
+    pub(crate) late_response_at: Option<Timestamp>,
     /// The end of the last throttle, long poll or wait for a rebalance. Until then, the server read no further request.
     pub(super) held_until: Option<Timestamp>,
     /// The throttle time of the response that is being processed.

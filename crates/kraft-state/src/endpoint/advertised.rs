@@ -17,7 +17,7 @@ pub struct AdvertisedListeners {
     /// The id of the broker that advertises each address, and the responses with it.
     brokers: BoundedMap<Endpoint, (i32, Occurrences<PduRef>), MAX_ADDRESSES>,
     /// The addresses that several brokers have advertised, at the same time or in turn.
-    pub(super) shared: Cache<Endpoint, (), MAX_ADDRESSES>,
+    pub(crate) shared: Cache<Endpoint, (), MAX_ADDRESSES>,
     /// For each port that is advertised with a host name instead of an IP address, that name; `None` if there are
     /// several.
     host_name_by_port: Cache<u16, Option<Name>, { 1 << 16 }>,
@@ -139,7 +139,7 @@ impl AdvertisedListeners {
     }
 
     /// Finds the broker that advertises, or may advertise, the address of `server`. Returns `None` if no broker can.
-    pub(super) fn find(&self, server: Endpoint, names: &NameTable) -> Option<AdvertisedBroker> {
+    pub(crate) fn find(&self, server: Endpoint, names: &NameTable) -> Option<AdvertisedBroker> {
         if let Some((broker, _)) = self.brokers.get(&server) {
             return Some(AdvertisedBroker {
                 address: server,

@@ -2,16 +2,14 @@
 //!
 //! Only the ids that servers give or accept count here. [`crate::cluster`] has those that nodes claim, which may be wrong.
 
-use kraft_protocol::schema::messages::{
-    FETCH_REQUEST, FIND_COORDINATOR_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
-};
-use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, NameOrigin, PduId, PduRef, is_loopback};
+use kraft_protocol::schema::messages::METADATA_REQUEST;
+use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, PduId, PduRef, is_loopback};
 use kraft_protocol::views::MetadataResponse;
 
 use super::EndpointState;
-use crate::capture::gaps::Senders;
 use crate::connection::parties::ClusterEvidence;
-use crate::facts::{ClientKey, RequestInfo, TopicPartition, metadata};
+use crate::facts::{ClientKey, RequestInfo, metadata};
+use crate::query::capture::Senders;
 use crate::state::State;
 
 /// The maximum number of clusters that have a [`ClusterView`].
@@ -233,45 +231,5 @@ impl State {
             return None;
         }
         Some(ClusterEvidence::Assumed(cluster))
-    }
-
-    /// Lets the name table intern names in the cluster that a connection had at `pdu`, which has this API key.
-    pub fn set_name_origin(&self, id: ConnectionId, pdu: PduId, key: i16) {
-        const WITH_LOG_OFFSETS: [i16; 3] = [PRODUCE_REQUEST.key, FETCH_REQUEST.key, LIST_OFFSETS_REQUEST.key];
-
-        let connection = self.connection(id);
-        let mut origin = NameOrigin {
-            pdu,
-            has_log_offsets: WITH_LOG_OFFSETS.contains(&key),
-            ..NameOrigin::default()
-        };
-        match connection.parties.clusters.at(pdu) {
-            Some(ClusterEvidence::Named(cluster) | ClusterEvidence::Confirmed(cluster)) => {
-                origin.cluster = Some(cluster);
-            }
-            // A client may bootstrap from a new cluster with these requests.
-            _ if key == METADATA_REQUEST.key || key == FIND_COORDINATOR_REQUEST.key => {}
-            assumed => {
-                origin.cluster = assumed.map(ClusterEvidence::id);
-                origin.unconfirmed_server = connection.server();
-            }
-        }
-        self.names.set_origin(origin);
-    }
-
-    /// The group with this name in the cluster of a connection. One client id may be a member in several clusters.
-    pub fn group_on(&self, connection: ConnectionId, group: Name) -> Name {
-        self.names
-            .namespaces()
-            .namesake_in(group, self.connection(connection).parties.cluster())
-    }
-
-    /// The group for which a client consumes a partition; `None` if it is unknown.
-    pub fn group_of_consumer(&self, client: ClientKey, target: TopicPartition) -> Option<Name> {
-        let consumed = self.partitions.consumed.get(&(client, target));
-        let resumed = consumed.and_then(|consumed| consumed.group);
-        let group = resumed.or_else(|| self.clients.get(client)?.group())?;
-        let last_fetch = consumed.and_then(|consumed| consumed.last);
-        Some(last_fetch.map_or(group, |last| self.group_on(last.connection, group)))
     }
 }

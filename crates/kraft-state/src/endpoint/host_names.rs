@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use kraft_net::DnsMessage;
-use kraft_protocol::util::{Cache, ConnectionId, Endpoint, Name, NameKind};
+use kraft_protocol::util::{Cache, ConnectionId, Endpoint};
 
 use crate::state::State;
 
@@ -15,17 +15,17 @@ const MAX_ANSWERS: usize = 4;
 
 /// A name that DNS has resolved to some address.
 #[derive(Debug)]
-struct Answer {
-    querier: IpAddr,
-    name: Box<[u8]>,
+pub(crate) struct Answer {
+    pub(crate) querier: IpAddr,
+    pub(crate) name: Box<[u8]>,
 }
 
 /// The names of addresses. Most are not Kafka's, so a name is only interned when a report shows it.
 #[derive(Debug, Default)]
 pub struct HostNames {
-    from_dns: Cache<IpAddr, Vec<Answer>, MAX_ADDRESSES>,
+    pub(crate) from_dns: Cache<IpAddr, Vec<Answer>, MAX_ADDRESSES>,
     /// The TLS server name, or `None` if clients have sent several.
-    from_sni: Cache<Endpoint, Option<Box<[u8]>>, MAX_ADDRESSES>,
+    pub(crate) from_sni: Cache<Endpoint, Option<Box<[u8]>>, MAX_ADDRESSES>,
 }
 
 impl HostNames {
@@ -63,32 +63,5 @@ impl State {
             .from_sni
             .get_or_insert_with(server, || Some(name.into()));
         known.take_if(|known| **known != *name);
-    }
-
-    /// The host name of a server, from TLS or else from DNS. Returns `None` if the capture has none, or several, or if the
-    /// server is not given by an IP address.
-    pub fn host_name_of(&self, server: Endpoint) -> Option<Name> {
-        let host = self.names.bytes(server.host);
-        let address: IpAddr = std::str::from_utf8(&host).ok()?.parse().ok()?;
-        let name = match self.endpoints.host_names.from_sni.get(&server) {
-            Some(name) => name.as_deref()?,
-            None => self.resolved_name(address)?,
-        };
-        // Some clients send the address as the server name.
-        if *name == *host {
-            return None;
-        }
-        Some(self.names.intern(NameKind::Host, name)).filter(|name| name.is_known())
-    }
-
-    /// The name that DNS has resolved to `address`, counting only queries from localhost and from hosts that have tried
-    /// to reach Kafka. Returns `None` if there are several names, because it is unknown which one the Kafka client
-    /// uses.
-    fn resolved_name(&self, address: IpAddr) -> Option<&[u8]> {
-        let answers = self.endpoints.host_names.from_dns.get(&address)?.iter();
-        let mut relevant =
-            answers.filter(|answer| answer.querier.is_loopback() || self.names.known_host(answer.querier).is_some());
-        let name = &relevant.next()?.name;
-        relevant.all(|other| other.name == *name).then_some(name)
     }
 }

@@ -3,10 +3,8 @@
 //! Two hosts are related if one sends a Kafka request to the other or advertises it, or if both are related to a third. So
 //! the nodes and clients of a cluster share their facts, and traffic between other hosts does not change them.
 
-use std::net::IpAddr;
-
 use foldhash::HashMap;
-use kraft_protocol::util::{Endpoint, FrameRef, Name, Timestamp, is_loopback};
+use kraft_protocol::util::{Endpoint, FrameRef, Name, Timestamp};
 
 use crate::cluster::key::ClusterKey;
 use crate::state::State;
@@ -41,7 +39,7 @@ pub struct HostFacts {
     /// The time at which a server first responded as a controller.
     pub controllers_since: Option<Timestamp>,
     /// The port of that server.
-    pub(super) controller_port: Option<u16>,
+    pub(crate) controller_port: Option<u16>,
     /// The frame that shows the last gap in a connection that a node may have opened.
     pub(crate) node_gap: Option<FrameRef>,
     /// The cluster of the servers that show no cluster id: the last one that another server has confirmed, or else the first
@@ -58,7 +56,7 @@ impl HostFacts {
     }
 
     /// The facts about two different sets together.
-    fn union(self, other: HostFacts) -> HostFacts {
+    pub(crate) fn union(self, other: HostFacts) -> HostFacts {
         // Prefer a placeholder key, because nodes may have state stored under it. The cluster id takes that key over
         // later.
         let clusters = [other.cluster, self.cluster].into_iter().flatten();
@@ -95,14 +93,14 @@ pub struct RelatedHosts {
 }
 
 impl RelatedHosts {
-    fn root(&self, mut set: HostSet) -> HostSet {
+    pub(crate) fn root(&self, mut set: HostSet) -> HostSet {
         while let Some(parent) = self.parents.get(&set) {
             set = *parent;
         }
         set
     }
 
-    fn get(&self, set: HostSet) -> HostFacts {
+    pub(crate) fn get(&self, set: HostSet) -> HostFacts {
         self.facts.get(&set).copied().unwrap_or_default()
     }
 
@@ -113,35 +111,10 @@ impl RelatedHosts {
 }
 
 impl State {
-    /// The set of the hosts that are related to `host`.
-    pub fn host_set(&self, host: Name) -> HostSet {
-        let own = if is_loopback(&self.names.bytes(host)) {
-            HostSet::Loopback
-        } else {
-            HostSet::Other(host)
-        };
-        self.endpoints.hosts.root(own)
-    }
-
-    /// The facts about a host and those that are related to it.
-    pub fn host_facts(&self, host: Name) -> HostFacts {
-        self.endpoints.hosts.get(self.host_set(host))
-    }
-
     /// The [facts about a host](State::host_facts), for updating.
     pub fn host_facts_mut(&mut self, host: Name) -> &mut HostFacts {
         let set = self.host_set(host);
         self.endpoints.hosts.facts.entry(set).or_default()
-    }
-
-    /// The facts about the hosts at both ends of a connection. If the connection attempt has failed, the two hosts may
-    /// be in different sets, whose facts are then combined.
-    pub fn path_facts(&self, client_host: Name, server: Endpoint) -> HostFacts {
-        let of_client = self.host_facts(client_host);
-        if self.host_set(client_host) == self.host_set(server.host) {
-            return of_client;
-        }
-        of_client.union(self.host_facts(server.host))
     }
 
     /// Records that the hosts of two addresses are related.
@@ -157,15 +130,5 @@ impl State {
         hosts.facts.remove(&smaller);
         hosts.facts.insert(larger, facts);
         hosts.parents.insert(smaller, larger);
-    }
-
-    /// Whether a host may be involved in the readable Kafka traffic. A loopback address may belong to the same machine
-    /// as any other address, so requests on localhost count for every host, and vice versa.
-    pub(crate) fn may_have_requests(&self, address: IpAddr) -> bool {
-        if address.is_loopback() {
-            return self.capture.coverage.has_requests;
-        }
-        let host = self.names.known_host(address);
-        host.is_some_and(|host| self.host_facts(host).has_requests) || self.endpoints.hosts.of_localhost().has_requests
     }
 }

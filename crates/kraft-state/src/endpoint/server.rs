@@ -1,6 +1,6 @@
 //! The state of the addresses at which Kafka listens, or at which clients look for it.
 
-use kraft_net::ports::{is_common_broker_port, is_common_controller_port, is_variant_of, may_be_typo_of};
+use kraft_net::ports::{is_common_broker_port, is_common_controller_port, may_be_typo_of};
 use kraft_protocol::util::{
     BoundedMap, Cache, ConnectionId, Endpoint, FrameRef, Name, NameTable, PduId, Timestamp, is_loopback,
 };
@@ -254,30 +254,6 @@ impl State {
         if let Some(broker) = listener.and_then(|listener| self.cluster.brokers.all.peek_mut(&listener.broker)) {
             broker.has_responded = true;
         }
-    }
-
-    /// Whether a host has a node whose quorum has no leader. Such a node keeps trying all controllers.
-    pub fn seeks_leader(&self, host: Name) -> bool {
-        let quorum = || self.quorum_of(self.cluster_at(Endpoint::host_only(host)));
-        self.endpoints.servers.has_node(host) && quorum().is_some_and(|quorum| quorum.leaderless().is_some())
-    }
-
-    /// Whether a host that connects to a server must expect a controller there: the user has configured the port, or the host
-    /// seeks a leader, and a controller of its cluster has such a port.
-    pub fn is_controller_port(&self, client_host: Name, server: Endpoint) -> bool {
-        let of_cluster = self.host_facts(client_host).controller_port;
-        let is_of_peer =
-            of_cluster.is_some_and(|port| is_variant_of(server.port, port)) && self.seeks_leader(client_host);
-        (is_of_peer || self.capture.ports.is_controller_port(server.port)) && !self.is_broker_address(server)
-    }
-
-    /// The evidence that a host looks for a controller at a server, or `None` if there is none.
-    pub fn server_kind(&self, client_host: Name, server: Endpoint) -> Option<ServerKind> {
-        self.endpoints.servers.kind(
-            Some(server.host),
-            server.port,
-            self.is_controller_port(client_host, server),
-        )
     }
 
     /// Records that a server is a controller.

@@ -1,11 +1,8 @@
 //! Follows a group from one coordinator to the next, as far as the capture does.
 
-use foldhash::HashMap;
-use kraft_protocol::util::{Direction, Endpoint, Name, Timestamp};
+use kraft_protocol::util::{Endpoint, Name, Timestamp};
 
-use super::{ConsumerGroup, GroupMember, GroupMembers, GroupProgress, Groups};
-use crate::facts::ClientKey;
-use crate::facts::group::REBALANCE_IN_PROGRESS;
+use super::{ConsumerGroup, GroupMembers, GroupProgress, Groups};
 use crate::state::State;
 use crate::thresholds::STALE;
 
@@ -90,45 +87,5 @@ impl State {
         if self.node_at(server).is_some_and(|node| node != broker) {
             self.groups.entry(group).record_former_coordinator(server, self.now);
         }
-    }
-
-    /// Whether a member had a reason to look for another coordinator: its last request got an error or was given up, or
-    /// the server has closed the connection. Its silence since then says nothing about it.
-    pub fn has_lost_coordinator(&self, member: &GroupMember) -> bool {
-        if member.last_error.is_some_and(|error| error != REBALANCE_IN_PROGRESS) {
-            return true;
-        }
-        let connection = self.connection(member.connection);
-        let mut unanswered = connection.exchanges.requests();
-        match connection.closed_by() {
-            Some(Direction::Request) => unanswered.any(|request| request == member.last_request.pdu),
-            Some(Direction::Response) => true,
-            None => false,
-        }
-    }
-
-    /// Whether a member may be at a coordinator outside the capture by now.
-    pub fn may_be_elsewhere(&self, group: &ConsumerGroup, member: &GroupMember) -> bool {
-        group.has_moved() || (self.now - member.last_request.time >= STALE && self.has_lost_coordinator(member))
-    }
-
-    /// Whether the capture would show a later commit than the stored one. `members` is the result of
-    /// `GroupMembers::by_client`.
-    pub fn is_commit_current(
-        &self,
-        group: &ConsumerGroup,
-        progress: &GroupProgress,
-        members: &HashMap<ClientKey, &GroupMember>,
-    ) -> bool {
-        let Some(committed) = progress.committed else {
-            return false;
-        };
-        if let Coordinator::Moved(moved_at) = group.coordinator {
-            return committed.response.time > moved_at;
-        }
-        let committer = committed.by.map(|(client, _)| client);
-        let owner = committer.or(progress.last_fetch.map(|fetch| fetch.client));
-        let member = owner.and_then(|client| members.get(&client));
-        member.is_none_or(|member| !self.may_be_elsewhere(group, member))
     }
 }

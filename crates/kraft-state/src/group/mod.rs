@@ -2,7 +2,6 @@
 
 pub(crate) mod coordinator;
 mod coordinator_commits;
-pub(crate) mod offsets;
 pub(crate) mod rebalance;
 
 use std::collections::BTreeSet;
@@ -19,7 +18,6 @@ use kraft_protocol::util::{
 use self::coordinator::Coordinator;
 use self::coordinator_commits::CoordinatorCommits;
 use self::rebalance::Rebalances;
-use crate::connection::Connection;
 use crate::facts::{ClientKey, FetchedPartition, MemberId, MemberTimeouts, PartitionKey, TopicPartition};
 use crate::occurrences::{Occurrences, RepeatedOffset, UsualDelay};
 use crate::partition::log_end::LogEnd;
@@ -108,24 +106,6 @@ impl Groups {
                 group.members.all().evictions() + group.partitions.all().evictions() + group.subscribed.evictions();
         }
         count
-    }
-}
-
-impl State {
-    /// Whether a group has members, and each has closed all its connections without leaving.
-    pub fn has_disconnected(&self, group: &ConsumerGroup) -> bool {
-        let has_gone = |member: &GroupMember| {
-            self.connection(member.connection).is_closed_by_client()
-                && self.connections_of(member.client).all(Connection::is_closed)
-                && !self.may_be_elsewhere(group, member)
-        };
-        let members = group.members.all();
-        !members.is_empty() && members.values().all(has_gone)
-    }
-
-    /// The member of a group that has this id, if there is one.
-    pub fn member(&self, group: Name, id: Option<MemberId>) -> Option<&GroupMember> {
-        self.groups.all.get(&group)?.members.all().get(&id?)
     }
 }
 

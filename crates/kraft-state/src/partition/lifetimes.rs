@@ -5,7 +5,7 @@
 
 use foldhash::HashSet;
 use kraft_protocol::schema::messages::{DELETE_TOPICS_RESPONSE, METADATA_RESPONSE};
-use kraft_protocol::util::{Cache, Endpoint, Name, NameKind, PduRef, Timestamp};
+use kraft_protocol::util::{Cache, Name, PduRef, Timestamp};
 
 use super::topic::{DELETED_TOPIC_ERRORS, TopicSize};
 use crate::facts::{ClientKey, Facts, TopicPartition};
@@ -21,7 +21,7 @@ const MAX_TOPICS: usize = 20_000;
 pub struct TopicLifetimes {
     ids: Cache<Name, TopicId, MAX_TOPICS>,
     /// The time of the last response that has deleted a topic or has not known it, by the cluster id, if that was known.
-    deletions: Cache<(Option<Name>, DeletedTopic), Timestamp, MAX_TOPICS>,
+    pub(crate) deletions: Cache<(Option<Name>, DeletedTopic), Timestamp, MAX_TOPICS>,
     /// The time of the last DeleteTopics or Metadata response according to which a whole topic does not exist.
     absences: Cache<Name, Timestamp, MAX_TOPICS>,
     /// The topics that were re-created, until their old facts are dropped.
@@ -44,7 +44,7 @@ struct IdChange {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum DeletedTopic {
+pub(crate) enum DeletedTopic {
     /// The topic with this name, as its first handle in any cluster.
     Named(Name),
     /// A topic whose name is unknown, so that it may be any other.
@@ -191,29 +191,5 @@ impl State {
         for key in [topic, DeletedTopic::Any] {
             self.partitions.lifetimes.deletions.insert((cluster, key), response.now);
         }
-    }
-
-    fn as_deleted_topic(&self, topic: Name) -> DeletedTopic {
-        if topic.kind() == NameKind::Topic {
-            DeletedTopic::Named(self.names.namespaces().original(topic))
-        } else {
-            DeletedTopic::Unnamed
-        }
-    }
-
-    /// Whether a topic in the cluster of a server may have been deleted since a time, as far as the messages so far
-    /// show. Only a deletion that is known to be of another topic or cluster does not count.
-    pub fn may_be_deleted(&self, topic: Name, since: Timestamp, server: Endpoint) -> bool {
-        let lifetimes = &self.partitions.lifetimes;
-        let own = match self.as_deleted_topic(topic) {
-            named @ DeletedTopic::Named(_) => named,
-            DeletedTopic::Unnamed | DeletedTopic::Any => DeletedTopic::Any,
-        };
-        let is_deleted_in = |cluster| {
-            let times = [own, DeletedTopic::Unnamed].map(|key| lifetimes.deletions.get(&(cluster, key)));
-            times.into_iter().flatten().any(|time| *time >= since)
-        };
-        let mut clusters = self.endpoints.possible_clusters(server).map(Some).chain([None]);
-        clusters.any(is_deleted_in)
     }
 }

@@ -3,7 +3,7 @@
 pub(crate) mod acknowledged;
 pub(crate) mod appends;
 pub(crate) mod lags;
-mod lifetimes;
+pub(crate) mod lifetimes;
 pub(crate) mod log_end;
 pub(crate) mod producer_account;
 pub(crate) mod reader_account;

@@ -9,12 +9,12 @@ use kraft_protocol::decode::records::BatchHeader;
 use kraft_protocol::schema::error_codes::{ClientReaction, code};
 use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
-use kraft_protocol::util::{BoundedMap, ConnectionId, Name, PduRef};
+use kraft_protocol::util::{BoundedMap, ConnectionId, Name, PduRef, Timestamp};
 
+use crate::connection::Connections;
 use crate::facts::redirects::{OUT_OF_ORDER, is_unavailable};
 use crate::facts::{ClientKey, Facts, PartitionEntry, TopicPartition};
 use crate::occurrences::Occurrences;
-use crate::state::State;
 use crate::thresholds::{LATE_RESPONSE, STALE};
 
 /// The maximum number of pairs of a producer and a partition whose rejections are followed.
@@ -132,14 +132,14 @@ impl RejectedBatch {
         self.retry != Retry::Usually { is_passed_over: false }
     }
 
-    /// Whether the capture ends before a retry is overdue.
-    fn may_still_be_resent(&self, state: &State) -> bool {
+    /// Whether a retry is not overdue yet at `now`.
+    fn may_still_be_resent(&self, now: Timestamp, connections: &Connections) -> bool {
         let patience = match self.retry {
             Retry::Never => return false,
             Retry::InParts { .. } | Retry::Sometimes => LATE_RESPONSE,
             Retry::Usually { .. } => STALE,
         };
-        state.now - self.response.time < patience && !state.connection(self.connection).is_closed_by_client()
+        now - self.response.time < patience && !connections.get(self.connection).is_closed_by_client()
     }
 
     /// Whether this batch is being split, and `part` has no newer record than it.
@@ -185,10 +185,11 @@ pub struct Rejections {
 }
 
 impl Rejections {
-    /// The records that are lost if the capture ends now.
-    pub fn lost<'a>(&'a self, state: &'a State) -> impl Iterator<Item = LostRecords> + 'a {
+    /// The records that are lost if the capture ends at `now`.
+    pub(crate) fn lost_at(&self, now: Timestamp, connections: &Connections) -> impl Iterator<Item = LostRecords> {
         let batches = self.batches.iter();
-        let lost = batches.filter(|batch| batch.would_be_seen_again() && !batch.may_still_be_resent(state));
+        let lost =
+            batches.filter(move |batch| batch.would_be_seen_again() && !batch.may_still_be_resent(now, connections));
         self.older.iter().copied().chain(lost.map(RejectedBatch::to_lost))
     }
 

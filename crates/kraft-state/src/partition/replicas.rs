@@ -5,9 +5,8 @@ use std::ops::Range;
 use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameTable, PduRef, TimeDelta, Timestamp};
 
 use crate::cluster::key::{ClusterKey, NodeId};
-use crate::facts::{BrokerIds, Facts, IsrUpdate, NO_LEADER, TopicPartition};
+use crate::facts::{BrokerIds, IsrUpdate, NO_LEADER, TopicPartition};
 use crate::occurrences::Occurrences;
-use crate::state::State;
 use crate::thresholds::METADATA_AGE;
 
 /// The maximum number of replicated partitions that are stored, and of deleted topics.
@@ -34,26 +33,13 @@ pub enum IsrSource {
 /// A message that reports ISRs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct IsrReport {
-    source: IsrSource,
+    pub(crate) source: IsrSource,
     pub(crate) at: PduRef,
-    server: Endpoint,
-    cluster: ClusterKey,
+    pub(crate) server: Endpoint,
+    pub(crate) cluster: ClusterKey,
     /// Whether this is a Metadata or AlterPartition response, or such a response has listed several replicas before.
     /// The metadata log's changes alone do not say which replicas a partition should have.
     pub(crate) knows_replicas: bool,
-}
-
-impl IsrReport {
-    /// Describes a response.
-    pub(crate) fn new(source: IsrSource, response: &Facts, state: &State) -> IsrReport {
-        IsrReport {
-            source,
-            at: response.pdu_ref(),
-            server: response.server,
-            cluster: state.cluster_at(response.server),
-            knows_replicas: source != IsrSource::Log || state.host_facts(response.server.host).knows_replicas,
-        }
-    }
 }
 
 /// A replica that is not in the ISR.

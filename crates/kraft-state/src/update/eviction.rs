@@ -3,7 +3,6 @@
 use foldhash::HashSet;
 use kraft_protocol::util::{ConnectionId, PduId};
 
-use crate::cluster::broker::Broker;
 use crate::latency::Timings;
 use crate::partition::lags::FetchLags;
 use crate::state::State;
@@ -43,37 +42,6 @@ impl State {
         MIN_IN_FLIGHT_PER_CONNECTION.max(MAX_IN_FLIGHT / 2 / busy_connections)
     }
 
-    /// The PDUs whose frame, time, counterpart or findings a check or a table may still look up.
-    ///
-    /// Other PDUs are only cited as evidence, which only a protocol tree shows.
-    pub fn referenced_pdus(&self) -> impl Iterator<Item = PduId> {
-        let of_brokers = self.cluster.brokers.all.values().flat_map(pdus_of_broker);
-        let log_fetches = self.cluster.quorum_nodes.last_fetches().map(|fetch| fetch.request);
-        let forwarded = self
-            .clients
-            .all
-            .values()
-            .filter_map(|client| Some(client.rejected_forward?.request));
-        let connections = self.connections.all.values();
-        let in_flight = connections.flat_map(|connection| connection.exchanges.requests());
-        let undecided = in_flight.chain(self.connections.copies.suspects());
-        let elections = self.cluster.quorums.starts_of_elections();
-        let log_readers = self.cluster.log_readers.values().flatten().map(|reader| reader.first);
-        let voter_lists = self
-            .cluster
-            .quorums
-            .clusters()
-            .filter_map(|(_, quorum)| quorum.voters().1);
-        of_brokers
-            .chain(voter_lists)
-            .chain(log_readers)
-            .chain(self.cluster.quorums.last_fetches())
-            .chain(log_fetches)
-            .chain(elections)
-            .chain(forwarded)
-            .chain(undecided)
-    }
-
     /// Evicts all PDUs except `needed`, and all data that is only shown next to a PDU.
     pub fn evict_pdus(&mut self, needed: &HashSet<PduId>) {
         self.capture.pdus.keep_only(needed);
@@ -87,16 +55,14 @@ impl State {
         self.connections.echoes.clear_responses();
         self.capture.snapshots.forget_responses();
     }
-}
 
-/// The PDUs in the state of a broker that may still be looked up.
-fn pdus_of_broker(broker: &Broker) -> impl Iterator<Item = PduId> {
-    let pdus = [
-        broker.last_attempt.map(|attempt| attempt.first),
-        broker.last_attempt.map(|attempt| attempt.request),
-        broker.heartbeat.map(|heartbeat| heartbeat.request),
-        broker.last_heartbeat_response.map(|(response, _)| response),
-        broker.shutdown_granted.map(|(_, response)| response),
-    ];
-    pdus.into_iter().flatten()
+    /// Settles and evicts the TCP streams for which `is_live` is false.
+    pub fn evict_streams(&mut self, is_live: impl Fn(u32) -> bool) {
+        let mut settled = std::mem::take(&mut self.capture.coverage.settled);
+        for (_, stream) in self.connections.streams.iter().filter(|(index, _)| !is_live(*index)) {
+            self.add_stream(stream, &mut settled);
+        }
+        self.capture.coverage.settled = settled;
+        self.connections.streams.retain(is_live);
+    }
 }

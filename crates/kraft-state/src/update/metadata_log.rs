@@ -59,18 +59,6 @@ fn apply_records(facts: &Facts, live_from: i64, state: &mut State) {
     }
 }
 
-impl State {
-    /// Whether a record of a response was written before the capture began, so that it is no event of the capture. The
-    /// controller has its own clock, so the record must also have been committed when the log was first seen.
-    pub fn is_replayed(&self, entry: &LogEntry, response: &Facts) -> bool {
-        let log = self.cluster.logs.get(&self.cluster_of_log(response.connection));
-        let high_watermark = response.partitions.first().map(|partition| partition.offset);
-        let live_from = log.and_then(|log| log.live_from).or(high_watermark);
-        let is_old = Timestamp::from_millis(entry.time_ms) < self.capture.coverage.start;
-        is_old && live_from.is_none_or(|live_from| entry.offset < live_from)
-    }
-}
-
 /// A reference to a `response`, with the timestamp of one of its records. A node fetches them late exactly when it is in
 /// trouble. The controller has its own clock, so a timestamp before the capture or after the response is ignored.
 fn written_at(time_ms: i64, response: &Facts, state: &State) -> PduRef {

@@ -18,31 +18,6 @@ use crate::partition::log_end::EndSample;
 use crate::partition::{LastAppend, LastFetch, Logs, PendingResume, ProducedPartition, TransactionStart, Truncation};
 use crate::state::{State, Transition};
 
-impl State {
-    /// Whether a consumer has gone back to an offset, and has not requested another one since. Its position is then
-    /// unknown, because it may drop these records again.
-    pub fn is_refetching(&self, client: ClientKey, target: TopicPartition) -> bool {
-        let Some(consumed) = self.partitions.consumed.get(&(client, target)) else {
-            return false;
-        };
-        let (Some(last), Some(rewinds)) = (consumed.last, &consumed.rewinds) else {
-            return false;
-        };
-        let requested = self.connection(last.connection).fetch.offsets.get(&last.key);
-        requested.copied().unwrap_or(last.fetch_offset) == rewinds.offset
-    }
-
-    /// Whether a consumer gets a partition only because its fetch session remembers it: no captured request names it.
-    pub fn is_only_in_session(&self, client: ClientKey, target: TopicPartition) -> bool {
-        let consumed = self.partitions.consumed.get(&(client, target));
-        let Some(last) = consumed.and_then(|consumed| consumed.last) else {
-            return false;
-        };
-        let connection = self.connection(last.connection);
-        connection.fetch.config.has_session && connection.fetch.offsets.get(&last.key).is_none()
-    }
-}
-
 /// The history of a client after one more Fetch response.
 fn fetch_history(previous: Option<FetchHistory>, facts: &Facts, has_redirect: bool) -> FetchHistory {
     let last = facts.pdu_ref();

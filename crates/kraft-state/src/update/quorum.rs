@@ -11,7 +11,6 @@ use crate::cluster::quorum::{
     Attempts, ControllerRegistrations, Leader, NodeState, Quorum, Resignation, SnapshotFetch,
 };
 use crate::cluster::quorum_node::{DuplicateProgress, QuorumNode, QuorumNodeId};
-use crate::cluster::raft::{follows_another_leader, is_duplicate_node, log_fetch, named_leader, resigned_leader};
 use crate::connection::parties::Requester;
 use crate::connection::session::Session;
 use crate::facts::quorum::UNKNOWN_SERVER_ERROR;
@@ -20,6 +19,7 @@ use crate::facts::{
     VoterChange, quorum,
 };
 use crate::occurrences::Occurrences;
+use crate::query::raft::{follows_another_leader, is_duplicate_node, log_fetch, named_leader, resigned_leader};
 use crate::state::{State, Transition};
 use crate::thresholds::{QUIET, REPEATED, SAME_EVENT};
 use crate::timeline::changes::Change;

@@ -3,7 +3,6 @@
 //! People hide these, so an exchange is not idle if there is any doubt.
 
 use kraft_protocol::bytes::StructView;
-use kraft_protocol::util::{Direction, PduId};
 use kraft_protocol::views::{AnyMessage, Body, fetch_response};
 
 use super::DecodedPdu;
@@ -40,17 +39,6 @@ impl DecodedPdu<'_> {
         if is_idle {
             state.connections.idle_responses.push(self.new_pdu.id);
         }
-    }
-}
-
-impl State {
-    /// Whether a PDU is a half of an idle exchange. For a request, that is only known after its response.
-    pub fn is_idle(&self, pdu: PduId) -> bool {
-        let response = match self.capture.pdus.direction(pdu) {
-            Some(Direction::Request) => self.capture.pdus.counterpart_id(pdu),
-            _ => Some(pdu),
-        };
-        response.is_some_and(|response| self.connections.idle_responses.binary_search(&response).is_ok())
     }
 }
 

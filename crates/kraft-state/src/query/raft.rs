@@ -4,8 +4,8 @@ use kraft_protocol::schema::error_codes;
 use kraft_protocol::util::{ConnectionId, Name, NameKind, Timestamp};
 use smallvec::SmallVec;
 
-use super::quorum::{Leader, LeaderlessPeriod, LogFetch, NodeProgress, NodeState, Resignation};
-use super::quorum_node::QuorumNode;
+use crate::cluster::quorum::{Leader, LeaderlessPeriod, LogFetch, NodeProgress, NodeState, Resignation};
+use crate::cluster::quorum_node::QuorumNode;
 use crate::connection::parties::Requester;
 use crate::facts::{Facts, LeaderAndEpoch, QuorumContent, QuorumMessage, Vote};
 use crate::state::State;

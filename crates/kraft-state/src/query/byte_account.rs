@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use kraft_net::ports::is_well_known_port;
 use kraft_net::{DecryptionFailure, DecryptionOutcome, Framer, SentPayload, Side, TcpStream, TlsSession};
 
-use super::coverage::{ByteAccount, ReadProgress, Reassembly, UnreadExample, UnreadReason};
+use crate::capture::coverage::{ByteAccount, ReadProgress, Reassembly, UnreadExample, UnreadReason};
 use crate::connection::Connection;
 use crate::state::State;
 use crate::thresholds::{MAX_NORMAL_WAIT, TRANSIT};
@@ -29,18 +29,8 @@ impl State {
         account
     }
 
-    /// Settles and evicts the TCP streams for which `is_live` is false.
-    pub fn evict_streams(&mut self, is_live: impl Fn(u32) -> bool) {
-        let mut settled = std::mem::take(&mut self.capture.coverage.settled);
-        for (_, stream) in self.connections.streams.iter().filter(|(index, _)| !is_live(*index)) {
-            self.add_stream(stream, &mut settled);
-        }
-        self.capture.coverage.settled = settled;
-        self.connections.streams.retain(is_live);
-    }
-
     /// Adds the bytes of a stream that are not settled yet.
-    fn add_stream(&self, stream: &TcpStream, account: &mut ByteAccount) {
+    pub(crate) fn add_stream(&self, stream: &TcpStream, account: &mut ByteAccount) {
         let connection = stream.connection.map(|id| self.connection(id));
         let Some(client) = self.kafka_client_of(stream, connection) else {
             account.foreign += stream.tcp.sent.iter().map(SentPayload::bytes).sum::<u64>();

@@ -5,10 +5,13 @@
 //! to that of the [related hosts](crate::endpoint::hosts).
 
 use foldhash::HashSet;
-use kraft_protocol::util::{ConnectionId, Endpoint, Name, NameKind, PduId};
+use kraft_protocol::schema::messages::{
+    FETCH_REQUEST, FIND_COORDINATOR_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
+};
+use kraft_protocol::util::{ConnectionId, Endpoint, Name, NameKind, NameOrigin, PduId};
 
-use super::key::{ClusterKey, NodeId};
-use super::quorum::Quorum;
+use crate::cluster::key::{ClusterKey, NodeId};
+use crate::connection::parties::ClusterEvidence;
 use crate::endpoint::hosts::HostSet;
 use crate::endpoint::server::AcceptedCluster;
 use crate::facts::{Facts, HeartbeatRequest, raft_node_id};
@@ -69,9 +72,28 @@ impl State {
         self.cluster.keys.hosts.get(&cluster).copied()
     }
 
-    /// The state of a cluster's quorum, or `None` if no message was about it.
-    pub fn quorum_of(&self, cluster: ClusterKey) -> Option<&Quorum> {
-        self.cluster.quorums.get(self.cluster_name(cluster))
+    /// Lets the name table intern names in the cluster that a connection had at `pdu`, which has this API key.
+    pub fn set_name_origin(&self, id: ConnectionId, pdu: PduId, key: i16) {
+        const WITH_LOG_OFFSETS: [i16; 3] = [PRODUCE_REQUEST.key, FETCH_REQUEST.key, LIST_OFFSETS_REQUEST.key];
+
+        let connection = self.connection(id);
+        let mut origin = NameOrigin {
+            pdu,
+            has_log_offsets: WITH_LOG_OFFSETS.contains(&key),
+            ..NameOrigin::default()
+        };
+        match connection.parties.clusters.at(pdu) {
+            Some(ClusterEvidence::Named(cluster) | ClusterEvidence::Confirmed(cluster)) => {
+                origin.cluster = Some(cluster);
+            }
+            // A client may bootstrap from a new cluster with these requests.
+            _ if key == METADATA_REQUEST.key || key == FIND_COORDINATOR_REQUEST.key => {}
+            assumed => {
+                origin.cluster = assumed.map(ClusterEvidence::id);
+                origin.unconfirmed_server = connection.server();
+            }
+        }
+        self.names.set_origin(origin);
     }
 }
 

@@ -1,12 +1,12 @@
-//! The offsets and the lag of a group in one partition, as far as they still hold at the latest frame.
+//! The consumer lag of a group, and its offsets in each partition, as far as they still hold at the latest frame.
 
 use std::collections::BTreeSet;
 
 use foldhash::HashMap;
 use kraft_protocol::util::{ConnectionId, Name, Timestamp};
 
-use super::{ConsumerGroup, GroupMember, GroupProgress, consumer_lag};
 use crate::facts::{ClientKey, TopicPartition};
+use crate::group::{ConsumerGroup, GroupMember, GroupProgress, consumer_lag};
 use crate::state::State;
 use crate::thresholds::{MONITORING_INTERVAL, STALE};
 

@@ -6,12 +6,12 @@
 use foldhash::HashSet;
 use kraft_protocol::util::{Name, PduId, Timestamp};
 
-use super::broker::{Broker, BrokerStatus, ProcessId};
-use super::heartbeat::SessionEnd;
-use super::key::{ClusterKey, NodeId};
-use super::process::{BrokerProcess, Stage};
-use super::quorum::{NodeState, QuorumRole};
-use super::quorum_node::{QuorumNodeId, QuorumNodeStatus};
+use crate::cluster::broker::{Broker, BrokerStatus, ProcessId};
+use crate::cluster::heartbeat::SessionEnd;
+use crate::cluster::key::{ClusterKey, NodeId};
+use crate::cluster::process::{BrokerProcess, Stage};
+use crate::cluster::quorum::{NodeState, QuorumRole};
+use crate::cluster::quorum_node::{QuorumNodeId, QuorumNodeStatus};
 use crate::state::State;
 use crate::thresholds::{MAX_DISCOVERY_TIME, MISSED_RESPONSE, STALE};
 
@@ -167,27 +167,6 @@ impl State {
             log_end_offset: node_state.and_then(|state| state.log_end_offset),
             lag,
         }
-    }
-}
-
-/// The kinds of nodes.
-impl State {
-    /// Whether a process belongs to a broker. One that is only known from a rejected fetch of the metadata log may be a
-    /// controller.
-    pub fn is_broker(&self, process: &BrokerProcess) -> bool {
-        if !process.is_only_known_by_fetch() {
-            return true;
-        }
-        // A controller with a wrong cluster id is a voter in the cluster that rejects it.
-        let rejecting = process.rejected_by.map(|server| self.cluster_at(server));
-        let mut clusters = rejecting.into_iter().chain([process.node.cluster]);
-        !clusters.any(|cluster| {
-            let node = cluster.node(process.node.id);
-            self.is_identified(node)
-                || self
-                    .quorum_of(cluster)
-                    .is_some_and(|quorum| quorum.is_controller(node.id))
-        })
     }
 }
 

@@ -7,11 +7,11 @@ use foldhash::HashSet;
 use kraft_net::ports::{ASSUMED_PORTS, is_well_known_port};
 use kraft_protocol::util::{Endpoint, Name};
 
-use super::hosts::HostSet;
-use super::lookups::first_label;
-use super::survey::{ClientAndServer, TlsServer};
 use crate::client::encrypted::is_like_broker;
 use crate::connection::parties::ClientRole;
+use crate::endpoint::hosts::HostSet;
+use crate::endpoint::lookups::first_label;
+use crate::endpoint::survey::{ClientAndServer, TlsServer};
 use crate::state::State;
 
 /// The reason why the TLS of a server may carry Kafka.

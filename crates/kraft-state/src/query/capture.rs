@@ -1,0 +1,104 @@
+//! Whether the capture would have shown a message.
+//!
+//! Something that was not seen only proves anything if the capture would have shown it. The engine asks this module
+//! before it accepts such a claim.
+
+use kraft_protocol::util::{FrameRef, Name, PduId, TimeDelta, Timestamp};
+
+use crate::cluster::key::ClusterKey;
+use crate::connection::Connection;
+use crate::facts::ClientKey;
+use crate::state::State;
+use crate::thresholds::{MAX_NORMAL_WAIT, SAME_EVENT, STALE};
+
+/// The senders whose connections a claim depends on.
+#[derive(Clone, Copy, Debug)]
+pub enum Senders {
+    /// The clients on a host. A gap may hide the client id of a connection, so they count together.
+    Host(Name),
+    /// The brokers and controllers of a cluster, any of which may tell its state.
+    Nodes(ClusterKey),
+}
+
+impl From<ClientKey> for Senders {
+    fn from(client: ClientKey) -> Senders {
+        Senders::Host(client.host)
+    }
+}
+
+impl State {
+    /// The frame that the capture has reached.
+    pub const fn latest_frame(&self) -> FrameRef {
+        FrameRef {
+            frame: self.capture.coverage.frames,
+            time: self.now,
+        }
+    }
+
+    /// The frame that ends the last gap in the connections of some senders. An interruption of the whole capture counts, too.
+    pub fn last_gap(&self, senders: Senders) -> Option<FrameRef> {
+        let own = match senders {
+            Senders::Host(host) => self
+                .capture
+                .gaps
+                .by_host
+                .get(&host)
+                .copied()
+                .or(self.capture.gaps.evicted),
+            Senders::Nodes(cluster) => self.host_in(cluster).and_then(|host| self.host_facts(host).node_gap),
+        };
+        own.into_iter()
+            .chain(self.capture.clock.resumed_at())
+            .max_by_key(|gap| gap.frame)
+    }
+
+    /// The [last gap](State::last_gap), if it lies after `since`.
+    pub fn gap_after(&self, senders: Senders, since: FrameRef) -> Option<FrameRef> {
+        self.last_gap(senders).filter(|gap| gap.frame > since.frame)
+    }
+
+    /// Whether the capture would have each message that some senders have sent or received after `since`.
+    pub fn would_show(&self, senders: Senders, since: FrameRef) -> bool {
+        // Nodes keep exchanging messages, so a later segment reveals any drop on their connections. A client may have
+        // exited, and then no later segment reveals that its last packets were dropped.
+        let may_lack_end = match senders {
+            Senders::Host(host) => self.may_lack_end_after(since) || self.is_mostly_unobserved(host, since.time),
+            Senders::Nodes(_) => false,
+        };
+        !may_lack_end && self.gap_after(senders, since).is_none()
+    }
+
+    /// Applies [`State::would_show`] to the time after `pdu`. Returns `true` if the frame of that PDU is unknown.
+    pub fn would_show_after(&self, senders: Senders, pdu: PduId) -> bool {
+        let since = self.capture.pdus.frame_ref(pdu);
+        since.is_none_or(|since| self.would_show(senders, since))
+    }
+
+    /// Whether the capture may have dropped the end of a connection whose last segment is `last`. Only a later segment
+    /// shows a gap, so this checks whether packets of any connection were dropped shortly after `last`.
+    pub fn may_lack_end_after(&self, last: FrameRef) -> bool {
+        self.capture.gaps.has_drop_between(last.time, last.time + STALE)
+    }
+
+    /// The time that has passed since `time`, or since the last interruption of the capture if that is later.
+    pub fn silence_since(&self, time: Timestamp) -> TimeDelta {
+        self.capture.clock.observed_time(time, self.now)
+    }
+
+    /// The time up to which the capture would show the packets of a connection.
+    pub fn observed_until(&self, connection: &Connection) -> Timestamp {
+        let stream = connection.transport.stream;
+        let end = stream.and_then(|stream| self.capture.unobserved.streams.get(&stream));
+        end.map_or(self.now, |end| end.time.min(self.now))
+    }
+
+    /// Whether too much of the time after `since` lies beyond the end of the capture of a host's connections to tell
+    /// that it was silent. Captures never end at quite the same time, so a short rest does not matter.
+    pub(super) fn is_mostly_unobserved(&self, host: Name, since: Timestamp) -> bool {
+        let Some(&end) = self.capture.unobserved.hosts.get(&host) else {
+            return false;
+        };
+        let observed = end - since;
+        observed < MAX_NORMAL_WAIT && self.now - end > observed.max(SAME_EVENT)
+    }
+}

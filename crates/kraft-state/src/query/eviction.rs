@@ -1,0 +1,77 @@
+//! How much of the state was evicted, and which PDUs must not be.
+
+use kraft_protocol::util::PduId;
+
+use crate::cluster::broker::Broker;
+use crate::state::State;
+
+impl State {
+    /// The number of evicted entries of each kind, with the name of the kind in the report.
+    /// [`Coverage`] counts the evictions that lose messages.
+    pub fn evictions(&self) -> [(&'static str, u64); 8] {
+        let fetch_offsets: u64 = self
+            .connections()
+            .map(|connection| connection.fetch.offsets.evictions())
+            .sum();
+        [
+            ("names", self.names.evictions()),
+            ("servers", self.endpoints.evicted()),
+            (
+                "clients",
+                self.clients.evicted()
+                    + self.latency.breakdowns.evictions()
+                    + self.latency.encrypted.evictions()
+                    + self.latency.patterns.evictions()
+                    + self.latency.windows.periods.evictions(),
+            ),
+            ("groups or their members", self.groups.evicted()),
+            ("topics or partitions", self.partitions.evicted() + fetch_offsets),
+            ("brokers or nodes", self.cluster.node_evictions()),
+            ("clusters or their metadata", self.cluster.cluster_evictions()),
+            ("events", self.timeline.changes.evicted()),
+        ]
+    }
+
+    /// The PDUs whose frame, time, counterpart or findings a check or a table may still look up.
+    ///
+    /// Other PDUs are only cited as evidence, which only a protocol tree shows.
+    pub fn referenced_pdus(&self) -> impl Iterator<Item = PduId> {
+        let of_brokers = self.cluster.brokers.all.values().flat_map(pdus_of_broker);
+        let log_fetches = self.cluster.quorum_nodes.last_fetches().map(|fetch| fetch.request);
+        let forwarded = self
+            .clients
+            .all
+            .values()
+            .filter_map(|client| Some(client.rejected_forward?.request));
+        let connections = self.connections.all.values();
+        let in_flight = connections.flat_map(|connection| connection.exchanges.requests());
+        let undecided = in_flight.chain(self.connections.copies.suspects());
+        let elections = self.cluster.quorums.starts_of_elections();
+        let log_readers = self.cluster.log_readers.values().flatten().map(|reader| reader.first);
+        let voter_lists = self
+            .cluster
+            .quorums
+            .clusters()
+            .filter_map(|(_, quorum)| quorum.voters().1);
+        of_brokers
+            .chain(voter_lists)
+            .chain(log_readers)
+            .chain(self.cluster.quorums.last_fetches())
+            .chain(log_fetches)
+            .chain(elections)
+            .chain(forwarded)
+            .chain(undecided)
+    }
+}
+
+/// The PDUs in the state of a broker that may still be looked up.
+fn pdus_of_broker(broker: &Broker) -> impl Iterator<Item = PduId> {
+    let pdus = [
+        broker.last_attempt.map(|attempt| attempt.first),
+        broker.last_attempt.map(|attempt| attempt.request),
+        broker.heartbeat.map(|heartbeat| heartbeat.request),
+        broker.last_heartbeat_response.map(|(response, _)| response),
+        broker.shutdown_granted.map(|(_, response)| response),
+    ];
+    pdus.into_iter().flatten()
+}
