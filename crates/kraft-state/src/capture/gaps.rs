@@ -3,10 +3,8 @@
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
-use kraft_net::Side;
-use kraft_protocol::util::{Cache, ConnectionId, Endpoint, FrameRef, Name, Timestamp};
+use kraft_protocol::util::{Cache, Endpoint, FrameRef, Name, Timestamp};
 
-use crate::state::State;
 use crate::thresholds::{SAME_EVENT, STALE};
 
 /// The maximum number of hosts whose last gap is stored.
@@ -51,64 +49,6 @@ impl RecentGaps {
     pub(crate) fn has_drop_between(&self, start: Timestamp, end: Timestamp) -> bool {
         let index = self.drops.partition_point(|drop| *drop.end() <= start);
         self.drops.get(index).is_some_and(|drop| *drop.start() < end)
-    }
-}
-
-impl State {
-    /// Records that the frame `at` shows a gap in a connection.
-    pub fn record_gap(&mut self, id: ConnectionId, at: FrameRef) {
-        let connection = self.connection_mut(id);
-        connection.transport.gaps.last_gap_at = Some(at.time);
-        if connection.is_copy() {
-            return;
-        }
-        let host = connection.endpoints[connection.likely_client() as usize].host;
-        let may_be_node = connection.client.is_none() || connection.is_from_node();
-        let ends = connection.endpoints;
-        self.record_gap_of_host(host, ends, may_be_node, at);
-    }
-
-    /// Records a gap if the frame `at` has a response that may be Kafka's and cannot be decrypted. A client uses one
-    /// security protocol, so this only concerns a host of which other connections were decrypted.
-    pub fn record_encrypted_segment(&mut self, stream: u32, sender: Side, at: FrameRef) {
-        if self.capture.gaps.decrypted_hosts.is_empty() {
-            return;
-        }
-        let Some(stream) = self.connections.streams.get(stream).filter(|stream| !stream.is_copy()) else {
-            return;
-        };
-        let server = stream.addresses[sender as usize];
-        let is_unread = if let Some(id) = stream.connection {
-            let connection = self.connection(id);
-            let has_responses = connection.undecrypted().is_some_and(|session| session.responses > 0);
-            has_responses
-                && !connection.tls.is_decrypted
-                && !connection.is_copy()
-                && sender != connection.likely_client()
-        } else {
-            let has_kafka_port = self.capture.ports.decrypted.contains(&server.port());
-            has_kafka_port && stream.is_surveyed && !self.endpoints.survey.is_foreign(server)
-        };
-        if !is_unread {
-            return;
-        }
-        let ends = stream.addresses.map(|address| self.names.endpoint(address));
-        let host = ends[sender.other() as usize].host;
-        if self.capture.gaps.decrypted_hosts.get(&host).is_some() {
-            self.record_gap_of_host(host, ends, self.endpoints.servers.has_node(host), at);
-        }
-    }
-
-    fn record_gap_of_host(&mut self, host: Name, ends: [Endpoint; 2], may_be_node: bool, at: FrameRef) {
-        if may_be_node {
-            for end in ends {
-                let last = self.host_facts_mut(end.host).node_gap.get_or_insert(at);
-                *last = std::cmp::max_by_key(*last, at, |gap| gap.frame);
-            }
-        }
-        if let Some((_, evicted)) = self.capture.gaps.by_host.insert(host, at) {
-            self.capture.gaps.evicted = Some(evicted);
-        }
     }
 }
 

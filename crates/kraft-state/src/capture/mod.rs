@@ -2,7 +2,7 @@
 
 pub(crate) mod coverage;
 pub(crate) mod gaps;
-mod unobserved;
+pub(crate) mod unobserved;
 
 use kraft_net::ports::Ports;
 use kraft_net::{CaptureClock, PduIndex, SnapLength, SnapshotReassembler};

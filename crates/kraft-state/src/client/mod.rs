@@ -2,19 +2,15 @@
 
 pub(crate) mod encrypted;
 
-use kraft_net::Side;
 use kraft_protocol::util::{
     BoundedMap, Cache, ConnectionId, Endpoint, Name, NameTable, PduId, PduRef, TimeDelta, Timestamp,
 };
 use smallvec::SmallVec;
 
 use self::encrypted::EncryptedClients;
-use crate::connection::Connection;
 use crate::connection::parties::ClientRole;
-use crate::connection::usage::Activity;
 use crate::facts::{BrokerList, ClientKey, Library, MemberId, MemberTimeouts};
 use crate::occurrences::{Occurrences, UsualDelay};
-use crate::state::State;
 
 /// The maximum number of clients that are stored, and of transactional ids.
 const MAX_CLIENTS: usize = 100_000;
@@ -353,43 +349,6 @@ impl Clients {
             + self.lost_requests.evictions()
             + self.users.evictions()
             + self.encrypted.evicted()
-    }
-}
-
-impl State {
-    /// Adds a connection to the connection list of its client, which is identified by the host on `side` and the latest
-    /// client id. Does nothing if it was already added, or if no request has shown yet whether the client has an id.
-    pub(crate) fn record_client_connection(&mut self, id: ConnectionId, side: Side) {
-        let connection = self.connection_mut(id);
-        let Some(client_id) = connection.parties.client_ids.last() else {
-            return;
-        };
-        let key = ClientKey {
-            host: connection.endpoints[side as usize].host,
-            id: client_id.name(),
-        };
-        if connection.parties.recorded_client.replace(key) == Some(key) {
-            return;
-        }
-
-        let client = self.clients.all.entry(key);
-        if client.connections.len() == MAX_CONNECTIONS {
-            let is_closed = |id: &ConnectionId| self.connections.get(*id).is_closed();
-            let oldest_closed = client.connections.iter().rposition(is_closed);
-            let oldest = client.connections.len() - 1;
-            client.connections.remove(oldest_closed.unwrap_or(oldest));
-        }
-        client.connections.insert(0, id);
-    }
-
-    /// The most recent connections on which a client has sent workload requests, each with those requests.
-    pub fn activity_of<'a>(&'a self, client: &'a Client) -> impl Iterator<Item = (&'a Connection, Activity)> {
-        client
-            .connections
-            .iter()
-            .map(|id| self.connection(*id))
-            .filter(|connection| !connection.is_copy())
-            .filter_map(|connection| Some((connection, connection.usage.activity?)))
     }
 }
 

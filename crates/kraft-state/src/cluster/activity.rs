@@ -3,11 +3,10 @@
 use std::cell::OnceCell;
 
 use foldhash::HashMap;
-use kraft_protocol::util::{Cache, Endpoint, FrameRef, Name, Timestamp};
+use kraft_protocol::util::{Cache, Endpoint, FrameRef, Timestamp};
 
 use super::MAX_CLUSTERS;
 use super::key::ClusterKey;
-use crate::state::State;
 use crate::thresholds::MAX_ACTIVE_CONTROLLER_SILENCE;
 
 /// The latest responses and failures of the servers of one cluster.
@@ -48,21 +47,4 @@ pub(crate) struct Activities {
     pub(crate) by_cluster: Cache<ClusterKey, ClusterActivity, MAX_CLUSTERS>,
     /// The last frame of each cluster that has ended. It is computed on demand, and dropped when connections change.
     pub(crate) ends: OnceCell<HashMap<ClusterKey, FrameRef>>,
-}
-
-impl State {
-    /// The activity in a cluster, for updating.
-    pub(crate) fn activity_mut(&mut self, cluster: ClusterKey) -> &mut ClusterActivity {
-        self.cluster.activities.by_cluster.entry(cluster)
-    }
-
-    /// Records that a connection to a server was attempted or closed.
-    pub fn record_tcp_event(&mut self, client_host: Name, server: Endpoint, at: FrameRef) {
-        self.cluster.activities.ends.take();
-        // Any other server may belong to the next cluster on the same host.
-        if self.known_cluster_at(server).is_some() || self.advertised_to(client_host, server).is_some() {
-            self.activity_mut(self.cluster_on_path(client_host, server))
-                .last_tcp_event = Some((at, server));
-        }
-    }
 }

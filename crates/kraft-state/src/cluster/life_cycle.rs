@@ -42,7 +42,7 @@ pub struct LifeCycleSteps {
 
 impl Broker {
     /// Applies an event of the capture. Returns `None` if it says nothing new.
-    pub(super) fn apply(&mut self, event: BrokerEvent, at: PduRef) -> Option<LifeCycleSteps> {
+    pub(crate) fn apply(&mut self, event: BrokerEvent, at: PduRef) -> Option<LifeCycleSteps> {
         use BrokerEvent::{FencedInLog, Registered, ShutdownRequested, Status};
         use BrokerStatus::{Fenced, Gone, Running, ShuttingDown, Unknown};
 

@@ -11,21 +11,18 @@ pub(crate) mod process;
 pub(crate) mod quorum;
 pub(crate) mod quorum_node;
 
-use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, TimeDelta};
+use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, TimeDelta};
 use smallvec::SmallVec;
 
 use self::activity::Activities;
-use self::broker::{Broker, LogReader};
+use self::broker::LogReader;
 use self::heartbeat::SessionTimeoutBounds;
 use self::key::{ClusterKey, ClusterKeys, NodeId};
-use self::life_cycle::{BrokerEvent, LifeCycleSteps};
 use self::listeners::Listeners;
 use self::log::MetadataLog;
-use self::process::{Brokers, Stage};
+use self::process::Brokers;
 use self::quorum::Quorums;
 use self::quorum_node::QuorumNodes;
-use crate::state::{State, Transition};
-use crate::timeline::changes::{BrokerChange, Change};
 
 /// The maximum number of log directories that are stored per cluster.
 const MAX_DIRECTORIES: usize = 100_000;
@@ -157,42 +154,5 @@ impl Controllers {
 
     fn contains(&self, server: Endpoint) -> bool {
         self.nodes.iter().any(|node| node.address == server)
-    }
-}
-
-/// Brokers and their session timeouts.
-impl State {
-    pub(crate) fn broker_mut(&mut self, cluster: Name, id: i32) -> &mut Broker {
-        self.cluster.brokers.all.entry(self.node_in(cluster, id))
-    }
-
-    /// Applies an event to a broker, and records the steps that it has taken.
-    pub(crate) fn apply_broker_event(&mut self, node: NodeId, event: BrokerEvent, at: PduRef) {
-        let brokers = &mut self.cluster.brokers;
-        let broker = brokers.all.entry(node);
-        let was_running = broker.seen.is_some() && !broker.is_starting && broker.shutdown_at.is_none();
-        let Some(steps) = broker.apply(event, at) else {
-            return;
-        };
-        if steps.has_registered && was_running {
-            let change = Change::Broker(node.id, BrokerChange::NewProcess);
-            self.timeline.changes.record(at.pdu, change);
-        }
-        if let Some(process) = steps.aborted_start.and_then(|_| brokers.heartbeating_mut(node)) {
-            process.stage = Stage::StoppedAtOnce;
-        }
-        if let Some(restart) = steps.restart {
-            let downtime = restart.ended - restart.began;
-            let change = Change::Broker(node.id, BrokerChange::Restarted { downtime });
-            self.timeline.changes.record(at.pdu, change);
-        }
-        if steps != LifeCycleSteps::default() {
-            self.transitions.push(Transition::Broker(node, steps));
-        }
-    }
-
-    /// The bounds on a cluster's session timeout, which are added if it has none yet.
-    pub(crate) fn timeout_bounds_mut(&mut self, cluster: Name) -> &mut SessionTimeoutBounds {
-        self.cluster.timeouts.entry(self.cluster_key(cluster))
     }
 }

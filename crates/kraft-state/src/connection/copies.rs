@@ -4,13 +4,10 @@
 use std::collections::VecDeque;
 
 use foldhash::{HashMap, HashSet};
-use kraft_net::{ProxyHost, RelayedRequests, Side, WatchedRequest};
+use kraft_net::{ProxyHost, RelayedRequests};
 use kraft_protocol::util::{Cache, ConnectionId, Endpoint, Name, PduId};
 
-use super::Connection;
 use crate::facts::ClientKey;
-use crate::latency::breakdown::{BreakdownKey, ConnectionRole};
-use crate::state::State;
 
 /// The maximum number of PDUs that are suspected at a time. Further ones count as originals.
 const MAX_SUSPECTS: usize = 1024;
@@ -207,122 +204,5 @@ impl<T> OriginalsOnly<T> {
             }
         }
         all
-    }
-}
-
-impl State {
-    /// Records a request that its server may forward.
-    pub(crate) fn watch_inbound(&mut self, request: WatchedRequest) {
-        let all = &self.connections.all;
-        let is_open = |id: ConnectionId| all.get(id.0).is_some_and(|connection| !connection.is_closed());
-        self.connections.copies.relayed.add_inbound(request, is_open);
-    }
-
-    /// Records that an exchange has proven `host` to be a proxy that connects from `sender`. The PDUs that it was
-    /// suspected of forwarding are then copies.
-    pub(crate) fn confirm_proxy(&mut self, host: ProxyHost, sender: ProxyHost) {
-        self.connections.copies.proxies.insert(host, sender);
-        let is_forwarded =
-            |suspect: &SuspectedPdu| ProxyHost::of_client(suspect.client.host, suspect.server, &self.names) == sender;
-        for suspect in self.connections.copies.decide(CopyStatus::Copy, is_forwarded) {
-            self.mark_outbound(suspect.connection);
-            self.retract_client_connection(&suspect);
-        }
-    }
-
-    /// Records that a request on the connection `id`, which comes from `host`, was not proven to be a copy after all.
-    /// Further requests from that host need a new proof. If `is_refuted`, those on this connection always count.
-    pub(crate) fn doubt_proxy(&mut self, host: ProxyHost, id: ConnectionId, is_refuted: bool) {
-        self.connections.copies.proxies.remove(&host);
-        if let Some(connection) = self.connections.all.get_mut(id.0) {
-            connection.copy.proxy.is_outbound = false;
-            connection.copy.proxy.is_refuted |= is_refuted;
-            self.clear_suspects(id);
-        }
-    }
-
-    /// Records that a proxy has forwarded a request to the connection `id`, unless that was evicted.
-    pub(crate) fn mark_outbound(&mut self, id: ConnectionId) {
-        if let Some(connection) = self.connections.all.get_mut(id.0) {
-            connection.copy.proxy.is_proven = true;
-            connection.copy.proxy.is_outbound = true;
-            connection.parties.recorded_client = None;
-        }
-    }
-
-    /// Makes an established TLS connection a copy, if a sidecar uses it to pass on what it gets in plaintext (mutual TLS of a
-    /// service mesh).
-    pub fn classify_tls_tunnel(&mut self, id: ConnectionId, client: Side) {
-        let Connection { endpoints, copy, .. } = self.connection(id);
-        let path = (endpoints[client as usize].host, endpoints[client.other() as usize]);
-        if copy.sidecar.is_none() && self.connections.copies.plaintext_sidecars.get(&path).is_some() {
-            self.mark_outbound(id);
-        }
-    }
-
-    /// Records that a proxy has forwarded a request from the connection `id`, unless that was evicted.
-    pub(crate) fn mark_inbound(&mut self, id: ConnectionId) {
-        if let Some(connection) = self.connections.all.get_mut(id.0) {
-            connection.copy.proxy.is_proven = true;
-        }
-    }
-
-    /// Removes a proxy's outbound connection from the client state. Until the proxy was proven, it was recorded as a
-    /// client of its own.
-    fn retract_client_connection(&mut self, copy: &SuspectedPdu) {
-        let key = BreakdownKey {
-            client: copy.client,
-            server: copy.server,
-            role: ConnectionRole::Other,
-        };
-        if self
-            .latency
-            .breakdowns
-            .get(&key)
-            .is_some_and(|breakdown| !breakdown.has_worked)
-        {
-            self.latency.breakdowns.remove(&key);
-        }
-
-        let Some(client) = self.clients.all.get_mut(&copy.client) else {
-            return;
-        };
-        client.connections.retain(|id| *id != copy.connection);
-        if client.connections.is_empty() {
-            self.clients.all.remove(&copy.client);
-        }
-    }
-
-    /// Lets the suspected PDUs of a connection count after all.
-    pub fn clear_suspects(&mut self, id: ConnectionId) {
-        let cleared = self
-            .connections
-            .copies
-            .decide(CopyStatus::Original, |suspect| suspect.connection == id);
-        let connection = self.connection(id);
-        if let (false, Some(side)) = (cleared.is_empty(), connection.client.or(connection.expected_client)) {
-            self.record_client_connection(id, side);
-        }
-    }
-
-    /// The separate connection on which retransmitted or duplicate bytes of the connection `id` are decoded without
-    /// being counted. It is added when it is first needed.
-    pub fn connection_for_repeats(&mut self, id: ConnectionId) -> ConnectionId {
-        let original = self.connection(id);
-        let may_be_token = original.session.has_had_sasl_tokens;
-        let repeats = match original.copy.repeats {
-            Some(repeats) => repeats,
-            None => {
-                let mut repeats = Connection::new(original.endpoints, original.is_local);
-                repeats.copy.is_duplicate = true;
-                repeats.client = original.client;
-                repeats.expected_client = original.expected_client;
-                ConnectionId(self.connections.all.push(Box::new(repeats)))
-            }
-        };
-        self.connection_mut(id).copy.repeats = Some(repeats);
-        // A token with a password may be retransmitted at any time, also after later requests.
-        self.connection_mut(repeats).session.sasl_tokens = may_be_token;
-        repeats
     }
 }

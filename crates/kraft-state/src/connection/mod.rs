@@ -11,8 +11,6 @@ pub(crate) mod usage;
 pub(crate) mod validation;
 pub(crate) mod waits;
 
-use std::net::SocketAddr;
-
 use kraft_net::{ExpectedPdus, InFlightRequests, MessageHash, Segment, Side, TcpStreams, TlsSession};
 use kraft_protocol::decode::EchoedSecrets;
 use kraft_protocol::schema::messages::*;
@@ -29,9 +27,7 @@ use self::transport::{Closing, TransportState};
 use self::usage::ConnectionUsage;
 use self::validation::Validation;
 use crate::facts::{ClientKey, ForwardedClient, PartitionKey, RequestInfo};
-use crate::latency::LatencyState;
 use crate::latency::tracker::LatencyTracker;
-use crate::state::State;
 use crate::thresholds::STALE;
 
 /// The data that is kept of a request until its response arrives.
@@ -438,40 +434,5 @@ impl Default for Connections {
             idle_responses: Vec::new(),
             skips_idle: false,
         }
-    }
-}
-
-impl State {
-    /// Adds a connection between the addresses of sides A and B. `addresses` is `None` if the capture has no IP layer.
-    pub fn add_connection(&mut self, addresses: Option<[SocketAddr; 2]>) -> ConnectionId {
-        self.cluster.activities.ends.take();
-        let connection = match addresses {
-            Some([a, b]) => {
-                let is_local = a.ip() == b.ip() || (a.ip().is_loopback() && b.ip().is_loopback());
-                Connection::new([self.names.endpoint(a), self.names.endpoint(b)], is_local)
-            }
-            None => Connection::new([Endpoint::UNKNOWN; 2], false),
-        };
-        ConnectionId(self.connections.all.push(Box::new(connection)))
-    }
-
-    /// The connection with this id, for updating.
-    ///
-    /// # Panics
-    ///
-    /// Panics if the connection was evicted.
-    pub fn connection_mut(&mut self, id: ConnectionId) -> &mut Connection {
-        let (connection, _) = self.connection_and_latency_mut(id);
-        connection
-    }
-
-    /// Borrows a connection and the latency state at the same time. Panics if the connection was evicted.
-    pub(crate) fn connection_and_latency_mut(&mut self, id: ConnectionId) -> (&mut Connection, &mut LatencyState) {
-        let connection = self
-            .connections
-            .all
-            .get_mut(id.0)
-            .expect("an evicted connection gets no more data");
-        (connection, &mut self.latency)
     }
 }

@@ -2,9 +2,6 @@
 
 use kraft_net::tls::TlsReader;
 use kraft_net::{DecryptionStatus, Side, TcpEvent, TcpFrame, seen};
-use kraft_protocol::util::ConnectionId;
-
-use crate::state::State;
 
 /// The TLS records of a connection, and whether their content is known.
 #[derive(Debug, Default)]
@@ -57,33 +54,12 @@ impl Encryption {
     }
 
     /// Whether any data from `sender` was decrypted.
-    pub(super) const fn has_plaintext(&self, sender: Side) -> bool {
+    pub(crate) const fn has_plaintext(&self, sender: Side) -> bool {
         self.plaintext_bytes[sender as usize] > 0
     }
 
     /// Whether messages were decrypted, but only up to a gap.
     pub fn has_stopped_decrypting(&self) -> bool {
         self.is_decrypted && self.decryption.contains(&DecryptionStatus::Stopped)
-    }
-}
-
-impl State {
-    /// Records that `length` bytes from `sender` were decrypted from TLS.
-    pub fn record_decrypted(&mut self, id: ConnectionId, sender: Side, length: u32) {
-        let connection = self.connection_mut(id);
-        let tls = &mut connection.tls;
-        let is_first = !tls.has_plaintext(sender);
-        tls.count_plaintext(sender, length);
-        tls.is_decrypted = true;
-        tls.decryption[sender as usize] = DecryptionStatus::Working;
-        tls.reader.on_plaintext(sender, length as usize);
-
-        if let (true, Some(client)) = (is_first, connection.client) {
-            let host = connection.endpoints[client as usize].host;
-            let server = connection.endpoints[client.other() as usize];
-            self.endpoints.servers.all.entry(server).has_decrypted_request = true;
-            self.capture.gaps.decrypted_hosts.insert(host, ());
-            self.capture.ports.add_decrypted(server.port);
-        }
     }
 }

@@ -3,9 +3,7 @@
 use std::net::IpAddr;
 
 use kraft_net::DnsMessage;
-use kraft_protocol::util::{Cache, ConnectionId, Endpoint};
-
-use crate::state::State;
+use kraft_protocol::util::{Cache, Endpoint};
 
 /// The maximum number of entries in each map.
 const MAX_ADDRESSES: usize = 2_000;
@@ -43,25 +41,5 @@ impl HostNames {
                 });
             }
         }
-    }
-}
-
-impl State {
-    /// Records the server name in the ClientHello of a connection, if it has one.
-    pub fn record_sni(&mut self, id: ConnectionId) {
-        let connection = self.connections.get(id);
-        let Some(session) = connection.tls.reader.session() else {
-            return;
-        };
-        let Some(name) = session.host.as_deref().map(str::as_bytes) else {
-            return;
-        };
-        let server = connection.endpoints[session.client.other() as usize];
-        let known = self
-            .endpoints
-            .host_names
-            .from_sni
-            .get_or_insert_with(server, || Some(name.into()));
-        known.take_if(|known| **known != *name);
     }
 }

@@ -4,10 +4,9 @@
 //! the nodes and clients of a cluster share their facts, and traffic between other hosts does not change them.
 
 use foldhash::HashMap;
-use kraft_protocol::util::{Endpoint, FrameRef, Name, Timestamp};
+use kraft_protocol::util::{FrameRef, Name, Timestamp};
 
 use crate::cluster::key::ClusterKey;
-use crate::state::State;
 
 /// Identifies a set of related hosts by a representative host. The value is only valid until the next message, which
 /// may merge sets.
@@ -89,7 +88,7 @@ impl HostFacts {
 pub struct RelatedHosts {
     /// For each former set, the larger one that it has joined.
     parents: HashMap<HostSet, HostSet>,
-    facts: HashMap<HostSet, HostFacts>,
+    pub(crate) facts: HashMap<HostSet, HostFacts>,
 }
 
 impl RelatedHosts {
@@ -104,31 +103,21 @@ impl RelatedHosts {
         self.facts.get(&set).copied().unwrap_or_default()
     }
 
-    /// The facts about localhost and the hosts that are related to it.
-    pub fn of_localhost(&self) -> HostFacts {
-        self.get(self.root(HostSet::Loopback))
-    }
-}
-
-impl State {
-    /// The [facts about a host](State::host_facts), for updating.
-    pub fn host_facts_mut(&mut self, host: Name) -> &mut HostFacts {
-        let set = self.host_set(host);
-        self.endpoints.hosts.facts.entry(set).or_default()
-    }
-
-    /// Records that the hosts of two addresses are related.
-    pub fn relate_hosts(&mut self, pair: [Endpoint; 2]) {
-        let mut sets = pair.map(|address| self.host_set(address.host));
+    /// Merges two sets, each given by its [root](Self::root).
+    pub(crate) fn join(&mut self, mut sets: [HostSet; 2]) {
         if sets[0] == sets[1] {
             return;
         }
-        let hosts = &mut self.endpoints.hosts;
-        sets.sort_by_key(|set| hosts.get(*set).others);
+        sets.sort_by_key(|set| self.get(*set).others);
         let [smaller, larger] = sets;
-        let facts = hosts.get(smaller).union(hosts.get(larger));
-        hosts.facts.remove(&smaller);
-        hosts.facts.insert(larger, facts);
-        hosts.parents.insert(smaller, larger);
+        let facts = self.get(smaller).union(self.get(larger));
+        self.facts.remove(&smaller);
+        self.facts.insert(larger, facts);
+        self.parents.insert(smaller, larger);
+    }
+
+    /// The facts about localhost and the hosts that are related to it.
+    pub fn of_localhost(&self) -> HostFacts {
+        self.get(self.root(HostSet::Loopback))
     }
 }

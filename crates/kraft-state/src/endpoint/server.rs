@@ -6,7 +6,6 @@ use kraft_protocol::util::{
 };
 
 use crate::cluster::quorum_node::QuorumNodeId;
-use crate::state::State;
 use crate::thresholds::MIN_SUSTAINED_TIME;
 
 /// The maximum number of servers that are stored.
@@ -32,7 +31,7 @@ pub struct Server {
     /// The time at which the server last closed a connection that was not idle, while a request was outstanding.
     pub closed_busy_connection_at: Option<Timestamp>,
     /// The time of the first failed connection since the last controller response.
-    failing_since: Option<Timestamp>,
+    pub(crate) failing_since: Option<Timestamp>,
     /// Whether the server has responded to a Kafka request.
     pub is_kafka: bool,
     /// Whether a client has sent it a request inside TLS. In TLS 1.3, that may precede the rejection of its certificate.
@@ -137,11 +136,11 @@ pub struct Servers {
     /// The servers, by address.
     pub all: BoundedMap<Endpoint, Server, MAX_SERVERS>,
     /// For each host, the first port that has responded as a controller.
-    controller_ports: BoundedMap<Name, u16, MAX_SERVERS>,
+    pub(crate) controller_ports: BoundedMap<Name, u16, MAX_SERVERS>,
     /// The ports of all controllers.
-    any_controller_ports: Cache<u16, (), { 1 << 16 }>,
+    pub(crate) any_controller_ports: Cache<u16, (), { 1 << 16 }>,
     /// For each host that fetches as a follower or has a Raft client, its node id; `None` if it has used several.
-    node_ids: BoundedMap<Name, Option<i32>, MAX_SERVERS>,
+    pub(crate) node_ids: BoundedMap<Name, Option<i32>, MAX_SERVERS>,
     /// The hosts on which a node has begun a SASL authentication, during which it has no client id.
     pub(crate) sasl_nodes: Cache<Name, (), MAX_SERVERS>,
     /// For each port, the latest connection attempts over IPv4.
@@ -239,68 +238,5 @@ impl Servers {
             return Some(ServerKind::UsualPort);
         }
         None
-    }
-}
-
-impl State {
-    /// Records the first response to a request on a connection.
-    pub fn record_first_response(&mut self, address: Endpoint, is_plaintext: bool) {
-        let server = self.endpoints.servers.all.entry(address);
-        server.is_kafka = true;
-        server.is_plaintext |= is_plaintext;
-        server.is_up = true;
-        self.host_facts_mut(address.host).has_responses = true;
-        let listener = self.cluster.listeners.latest(address);
-        if let Some(broker) = listener.and_then(|listener| self.cluster.brokers.all.peek_mut(&listener.broker)) {
-            broker.has_responded = true;
-        }
-    }
-
-    /// Records that a server is a controller.
-    pub(crate) fn record_controller(&mut self, address: Endpoint, now: Timestamp) {
-        let servers = &mut self.endpoints.servers;
-        if std::mem::replace(&mut servers.all.entry(address).is_controller, true) {
-            return;
-        }
-        servers
-            .controller_ports
-            .get_or_insert_with(address.host, || address.port);
-        servers.any_controller_ports.insert(address.port, ());
-        let hosts = self.host_facts_mut(address.host);
-        hosts.controllers_since.get_or_insert(now);
-        hosts.controller_port.get_or_insert(address.port);
-    }
-
-    /// Records a response to an API that only controllers support.
-    pub fn record_controller_response(&mut self, address: Endpoint, now: Timestamp) {
-        self.record_controller(address, now);
-        self.endpoints.servers.all.entry(address).failing_since = None;
-        self.activity_mut(self.cluster_at(address))
-            .record_controller_response(address, now);
-    }
-
-    /// Records that `host` has used this node id, in a Fetch request or in the id of its Raft client.
-    pub(crate) fn record_node_id(&mut self, host: Name, id: i32) {
-        if let Some(known) = self.endpoints.servers.node_ids.get_mut(&host) {
-            known.take_if(|known| *known != id);
-        } else {
-            self.endpoints.servers.node_ids.insert(host, Some(id));
-            self.host_facts_mut(host).follower_hosts += 1;
-        }
-    }
-
-    /// Records that a connection to a server has failed. This only matters for controllers.
-    pub fn record_failed_connection(&mut self, address: Endpoint, now: Timestamp) {
-        let Some(server) = self.endpoints.servers.all.get_mut(&address) else {
-            return;
-        };
-        if !server.is_controller {
-            return;
-        }
-        let failing_since = *server.failing_since.get_or_insert(now);
-        let cluster = self.activity_mut(self.cluster_at(address));
-        if !cluster.has_other_controller_responded(address, failing_since, now) {
-            cluster.cut_off_at = Some(now);
-        }
     }
 }

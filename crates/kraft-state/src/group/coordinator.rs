@@ -3,7 +3,6 @@
 use kraft_protocol::util::{Endpoint, Name, Timestamp};
 
 use super::{ConsumerGroup, GroupMembers, GroupProgress, Groups};
-use crate::state::State;
 use crate::thresholds::STALE;
 
 /// The broker that coordinates a group.
@@ -74,18 +73,6 @@ impl ConsumerGroup {
         let targets: Vec<_> = self.partitions.all().iter().map(|(target, _)| target).collect();
         for target in targets {
             self.partitions.update(target, GroupProgress::forget_commits);
-        }
-    }
-}
-
-impl State {
-    /// Records the broker that a FindCoordinator response names. Members may go there without getting NOT_COORDINATOR first.
-    pub(crate) fn record_named_coordinator(&mut self, group: Name, broker: i32) {
-        let Some(Coordinator::At(server)) = self.groups.all.get(&group).map(|group| group.coordinator) else {
-            return;
-        };
-        if self.node_at(server).is_some_and(|node| node != broker) {
-            self.groups.entry(group).record_former_coordinator(server, self.now);
         }
     }
 }

@@ -98,7 +98,7 @@ impl LogEnds {
     }
 
     /// Drops the partitions for which `stays` is false.
-    pub(super) fn retain(&mut self, stays: impl Fn(TopicPartition) -> bool) {
+    pub(crate) fn retain(&mut self, stays: impl Fn(TopicPartition) -> bool) {
         self.watched.retain(|target, _| stays(target));
         self.listed.retain(|target, _| stays(target));
     }

@@ -14,7 +14,7 @@ pub const UNKNOWN_TOPIC: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
 /// The error for a partition that has no leader.
 pub const LEADER_NOT_AVAILABLE: i64 = code("LEADER_NOT_AVAILABLE");
 /// The errors that a client gets when its topic is deleted.
-pub(super) const DELETED_TOPIC_ERRORS: &[i64] =
+pub(crate) const DELETED_TOPIC_ERRORS: &[i64] =
     &[UNKNOWN_TOPIC, code("UNKNOWN_TOPIC_ID"), code("INCONSISTENT_TOPIC_ID")];
 /// The errors in Metadata responses that describe a lasting state of a topic.
 pub const PERSISTENT_ERRORS: &[i64] = &[UNKNOWN_TOPIC, LEADER_NOT_AVAILABLE];

@@ -13,8 +13,7 @@ use kraft_protocol::util::{ConnectionId, Endpoint, Name, NameKind, NameOrigin, P
 use crate::cluster::key::{ClusterKey, NodeId};
 use crate::connection::parties::ClusterEvidence;
 use crate::endpoint::hosts::HostSet;
-use crate::endpoint::server::AcceptedCluster;
-use crate::facts::{Facts, HeartbeatRequest, raft_node_id};
+use crate::facts::{Facts, raft_node_id};
 use crate::state::State;
 
 /// The keys of clusters.
@@ -132,7 +131,7 @@ impl State {
     }
 
     /// The key of a cluster id that is seen at a host. A new id takes over the placeholder that the related hosts have used.
-    pub(super) fn key_for_id(&self, id: Name, host: Name) -> ClusterKey {
+    pub(crate) fn key_for_id(&self, id: Name, host: Name) -> ClusterKey {
         let keys = &self.cluster.keys;
         if let Some(key) = keys.by_name.get(&id) {
             return *key;
@@ -194,95 +193,5 @@ impl State {
         let mut placeholder = [0xff; 5];
         placeholder[1..].copy_from_slice(&connection.0.to_be_bytes());
         self.names.intern(NameKind::Cluster, &placeholder)
-    }
-}
-
-/// The updates.
-impl State {
-    /// Assigns a key to the cluster in a node's message. Call this before any state of that cluster is stored.
-    /// `cluster` is the id that the node claims, which may be wrong, or a placeholder.
-    pub(crate) fn record_claimed_cluster(&mut self, cluster: Name, server: Endpoint) {
-        let key = match self.cluster.keys.by_name.get(&cluster) {
-            Some(key) => *key,
-            None => self.add_cluster_name(cluster, server),
-        };
-        self.host_facts_mut(server.host).cluster.get_or_insert(key);
-    }
-
-    /// Treats the sender of a connection's first heartbeat as part of a separate cluster if it may not belong to the
-    /// server's cluster. That is the case if the server serves several clusters, or if the same broker id
-    /// already has a live session with another broker epoch.
-    pub(crate) fn separate_namesake(&mut self, heartbeat: &HeartbeatRequest, server: Endpoint) {
-        if self.cluster.keys.by_name.contains_key(&heartbeat.cluster) {
-            return;
-        }
-        let known = self
-            .cluster
-            .brokers
-            .all
-            .get(&self.cluster_at(server).node(heartbeat.broker));
-        let last = known.and_then(|broker| Some(broker.heartbeat?.history.last));
-        let is_taken = last.is_some_and(|last| {
-            last.epoch != heartbeat.epoch && !last.is_leaving && self.now - last.time < self.assumed_session_timeout()
-        });
-        if is_taken || self.endpoints.servers.get(server).has_several_clusters {
-            let key = ClusterKey(heartbeat.cluster);
-            self.cluster.keys.by_name.insert(heartbeat.cluster, key);
-            self.cluster.keys.hosts.insert(key, server.host);
-        }
-    }
-
-    /// Records that a server has accepted the cluster id in the request of a node. `evidence` is a PDU of that exchange.
-    pub(crate) fn record_accepted_cluster(&mut self, id: Name, response: &Facts, evidence: PduId) {
-        let server = self.endpoints.servers.all.entry(response.server);
-        let previous = server.cluster.replace(AcceptedCluster {
-            id,
-            evidence,
-            connection: response.connection,
-        });
-        // Otherwise, a new cluster has taken over the address.
-        let is_shared = previous.is_some_and(|it| it.id != id && !self.connection(it.connection).is_closed());
-        if is_shared {
-            self.endpoints.servers.all.entry(response.server).has_several_clusters = true;
-        }
-        self.record_confirmed_cluster(id, response.server);
-    }
-
-    /// Records a cluster id that a server has given or accepted.
-    pub(crate) fn record_confirmed_cluster(&mut self, id: Name, server: Endpoint) {
-        let key = self.key_for_id(id, server.host);
-        self.cluster.keys.hosts.entry(key).or_insert(server.host);
-        self.host_facts_mut(server.host).cluster = Some(key);
-    }
-
-    fn add_cluster_name(&mut self, cluster: Name, server: Endpoint) -> ClusterKey {
-        let id = self.known_cluster_id(cluster);
-        let key = match id {
-            Some(id) => self.key_for_id(id, server.host),
-            None => self.cluster_at(server),
-        };
-        let keys = &mut self.cluster.keys;
-        keys.by_name.insert(cluster, key);
-        keys.by_name.insert(key.0, key);
-        keys.hosts.entry(key).or_insert(server.host);
-        if let Some(id) = id.or(self.known_cluster_id(key.0)) {
-            self.name_cluster(key, id);
-        }
-        key
-    }
-
-    /// Records the id of a cluster, and moves there what is stored under its placeholder.
-    fn name_cluster(&mut self, key: ClusterKey, id: Name) {
-        let all = &mut self.cluster;
-        all.keys.ids.insert(key, id);
-        if !key.is_host() {
-            return;
-        }
-        if all.quorums.rename_cluster(key.0, id) {
-            all.quorum_nodes.rename_cluster(key.0, id);
-        }
-        if let Some(log) = all.logs.remove(&key.0) {
-            all.logs.insert(id, log);
-        }
     }
 }

@@ -9,10 +9,8 @@ use std::mem::{Discriminant, discriminant};
 use foldhash::quality::FixedState;
 use kraft_protocol::util::{BoundedMap, Cache, FrameRef, Name, NameTable, PduRef, Timestamp};
 
-use super::changes::{Change, ClusterChangeId};
-use crate::facts::{ChangeSubject, ChangeValue, ClientKey, ClusterChange, Facts, NO_LEADER};
-use crate::partition::replicas::PartitionChange;
-use crate::state::{State, Transition};
+use super::changes::ClusterChangeId;
+use crate::facts::{ChangeSubject, ChangeValue, ClientKey, ClusterChange, Facts};
 use crate::thresholds::{SAME_EVENT, TRANSIT};
 
 /// The maximum number of changes that are stored.
@@ -39,7 +37,7 @@ pub struct Author {
 
 impl Author {
     /// The sender of the request of a message.
-    const fn of(facts: &Facts) -> Author {
+    pub(crate) const fn of(facts: &Facts) -> Author {
         Author {
             client: facts.client,
             user: facts.user,
@@ -58,6 +56,14 @@ pub struct RecordedChange {
     pub at: FrameRef,
     /// The number of further changes of its kind at that time, which are not listed.
     pub similar: u32,
+}
+
+/// A new change that the timeline lists.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ListedChange {
+    pub(crate) id: ClusterChangeId,
+    /// Whether it restores the value that its subject had before the previous change.
+    pub(crate) is_revert: bool,
 }
 
 /// The latest change of a subject.
@@ -142,6 +148,49 @@ impl ClusterChanges {
         self.folded.evictions()
     }
 
+    /// Records a change of `subject`, which has the name of its topic if that is known. Returns `None` if an earlier message
+    /// has shown the same change, or if it is folded into another one.
+    pub(crate) fn record(
+        &mut self,
+        subject: ChangeSubject,
+        change: ClusterChange,
+        author: Option<Author>,
+        at: PduRef,
+        requested: Option<FrameRef>,
+    ) -> Option<ListedChange> {
+        let value = fingerprint(&change.value);
+        let latest = self.latest.get(&subject).copied();
+        if let Some(same) = latest.filter(|latest| latest.is_shown_by(&change.value, author, at.time)) {
+            if let Some(author) = author {
+                self.add_author(same.id, author);
+            }
+            return None;
+        }
+
+        // A request that appends to a list or subtracts from it does not show the resulting value, so such an edit
+        // cannot be recognized as a revert.
+        let is_edit = change.value == ChangeValue::Edited;
+        let id = self.add(change, author, at, requested);
+        let previous = latest.map(|latest| latest.value);
+        let new_value = LatestValue {
+            id,
+            author,
+            time: at.time,
+            value,
+            previous: if is_edit { None } else { previous },
+        };
+        self.latest.insert(subject, new_value);
+
+        let is_folded = self.all.get(&id).is_none();
+        if is_folded {
+            return None;
+        }
+
+        let is_revert =
+            !is_edit && previous != Some(value) && latest.is_some_and(|latest| latest.previous == Some(value));
+        Some(ListedChange { id, is_revert })
+    }
+
     /// Stores a change and returns its id. If its burst already has the maximum number of listed changes, it is
     /// folded into the last of those.
     fn add(
@@ -212,84 +261,5 @@ fn fingerprint(value: &ChangeValue) -> u64 {
     match value {
         ChangeValue::Created(_) => 0,
         value => FixedState::default().hash_one(value),
-    }
-}
-
-impl State {
-    /// Records a change that the newest PDU, a `response`, confirms. It may have taken effect before that response.
-    pub(crate) fn record_requested_change(&mut self, change: ClusterChange, response: &Facts) {
-        let requested = response
-            .request
-            .and_then(|request| self.capture.pdus.frame_ref(request));
-        self.record_change(change, Some(Author::of(response)), response.pdu_ref(), requested);
-    }
-
-    /// Records a change that the newest PDU shows without its author, as the metadata log does.
-    pub(crate) fn record_cluster_change(&mut self, change: ClusterChange, at: PduRef) {
-        self.record_change(change, None, at, None);
-    }
-
-    fn record_change(
-        &mut self,
-        change: ClusterChange,
-        author: Option<Author>,
-        at: PduRef,
-        requested: Option<FrameRef>,
-    ) {
-        let subject = change.subject.named(&self.names);
-        let value = fingerprint(&change.value);
-        let latest = self.timeline.cluster_changes.latest.get(&subject).copied();
-        if let Some(same) = latest.filter(|latest| latest.is_shown_by(&change.value, author, at.time)) {
-            if let Some(author) = author {
-                self.timeline.cluster_changes.add_author(same.id, author);
-            }
-            return;
-        }
-
-        // A request that appends to a list or subtracts from it does not show the resulting value, so such an edit
-        // cannot be recognized as a revert.
-        let is_edit = change.value == ChangeValue::Edited;
-        let id = self.timeline.cluster_changes.add(change, author, at, requested);
-        let previous = latest.map(|latest| latest.value);
-        let new_value = LatestValue {
-            id,
-            author,
-            time: at.time,
-            value,
-            previous: if is_edit { None } else { previous },
-        };
-        self.timeline.cluster_changes.latest.insert(subject, new_value);
-
-        if self.timeline.cluster_changes.all.get(&id).is_none() {
-            return;
-        }
-        self.timeline.changes.record_at(at, Change::Cluster(id));
-        if !is_edit && previous != Some(value) && latest.is_some_and(|latest| latest.previous == Some(value)) {
-            self.transitions.push(Transition::Reverted(subject));
-        }
-    }
-
-    /// Records the new replicas, leader and ISR of a partition, and hands the change to the checks.
-    pub(crate) fn record_partition_change(&mut self, change: PartitionChange, at: PduRef) {
-        let target = change.target;
-        let update = &change.update;
-        let leader = update.leader.map(|leader| match leader {
-            NO_LEADER => ChangeValue::Deleted,
-            id => ChangeValue::Number(id.into()),
-        });
-        let values = [
-            (
-                ChangeSubject::Replicas(target),
-                update.replicas.clone().map(ChangeValue::Brokers),
-            ),
-            (ChangeSubject::Leader(target), leader),
-            (ChangeSubject::Isr(target), update.isr.clone().map(ChangeValue::Brokers)),
-        ];
-        for (subject, value) in values {
-            if let Some(value) = value {
-                self.record_cluster_change(subject.becomes(value), at);
-            }
-        }
-        self.transitions.push(Transition::Partition(change));
     }
 }

@@ -3,8 +3,8 @@
 use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE};
 use kraft_protocol::util::PduId;
 
+use super::acknowledged;
 use crate::facts::{ClientKey, Facts, FetchedPartition, PartitionEntry, TopicPartition};
-use crate::partition::acknowledged;
 use crate::partition::producer_account::{BatchResult, Duplicates, ProducerAccount};
 use crate::partition::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
 use crate::partition::rejections::{BatchOutline, Rejections};

@@ -11,15 +11,15 @@ use super::quorum::record_supported_level;
 use crate::cluster::broker::{
     AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, ProcessId, RegistrationAttempt,
 };
-use crate::cluster::heartbeat::{Heartbeat, HeartbeatHistory};
+use crate::cluster::heartbeat::{Heartbeat, HeartbeatHistory, SessionTimeoutBounds};
 use crate::cluster::key::NodeId;
-use crate::cluster::life_cycle::BrokerEvent;
+use crate::cluster::life_cycle::{BrokerEvent, LifeCycleSteps};
 use crate::cluster::listeners::Listener;
-use crate::cluster::process::{BrokerProcess, is_final_error};
+use crate::cluster::process::{BrokerProcess, Stage, is_final_error};
 use crate::connection::parties::Requester;
 use crate::facts::{Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, offline_directories};
 use crate::occurrences::Occurrences;
-use crate::state::State;
+use crate::state::{State, Transition};
 use crate::thresholds::HEARTBEAT_JITTER;
 use crate::timeline::changes::{BrokerChange, Change};
 
@@ -368,6 +368,40 @@ impl State {
             broker.disconnected = Some(PduRef::new(request, at));
         }
         Some(())
+    }
+
+    pub(crate) fn broker_mut(&mut self, cluster: Name, id: i32) -> &mut Broker {
+        self.cluster.brokers.all.entry(self.node_in(cluster, id))
+    }
+
+    /// Applies an event to a broker, and records the steps that it has taken.
+    pub(crate) fn apply_broker_event(&mut self, node: NodeId, event: BrokerEvent, at: PduRef) {
+        let brokers = &mut self.cluster.brokers;
+        let broker = brokers.all.entry(node);
+        let was_running = broker.seen.is_some() && !broker.is_starting && broker.shutdown_at.is_none();
+        let Some(steps) = broker.apply(event, at) else {
+            return;
+        };
+        if steps.has_registered && was_running {
+            let change = Change::Broker(node.id, BrokerChange::NewProcess);
+            self.timeline.changes.record(at.pdu, change);
+        }
+        if let Some(process) = steps.aborted_start.and_then(|_| brokers.heartbeating_mut(node)) {
+            process.stage = Stage::StoppedAtOnce;
+        }
+        if let Some(restart) = steps.restart {
+            let downtime = restart.ended - restart.began;
+            let change = Change::Broker(node.id, BrokerChange::Restarted { downtime });
+            self.timeline.changes.record(at.pdu, change);
+        }
+        if steps != LifeCycleSteps::default() {
+            self.transitions.push(Transition::Broker(node, steps));
+        }
+    }
+
+    /// The bounds on a cluster's session timeout, which are added if it has none yet.
+    pub(crate) fn timeout_bounds_mut(&mut self, cluster: Name) -> &mut SessionTimeoutBounds {
+        self.cluster.timeouts.entry(self.cluster_key(cluster))
     }
 }
 

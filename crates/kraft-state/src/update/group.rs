@@ -7,6 +7,7 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{BoundedMap, Name, NameKind};
 
+use super::group_history::{record_lag, record_state};
 use super::rebalance;
 use crate::client::Membership;
 use crate::facts::group::{
@@ -16,7 +17,7 @@ use crate::facts::{
     DescribedGroup, Facts, GroupRequest, GroupResponse, LeavingMember, MemberAction, MemberId, PendingGroupRequest,
 };
 use crate::group::coordinator::Coordinator;
-use crate::group::{Assignment, GroupDescription, GroupMember, GroupState, record_lag, record_state};
+use crate::group::{Assignment, GroupDescription, GroupMember, GroupState};
 use crate::state::State;
 use crate::timeline::changes::{Change, GroupChange};
 

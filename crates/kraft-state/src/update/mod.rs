@@ -1,19 +1,30 @@
 //! Updates the state from a message.
 
 pub mod accounts;
+mod acknowledged;
 mod broker;
+mod capture;
 mod client;
+mod cluster;
+mod cluster_changes;
+mod cluster_views;
+mod connection;
+mod coordinator;
 pub(crate) mod departed;
+mod endpoint;
 mod eviction;
 pub(crate) mod group;
+mod group_history;
 pub mod latency;
 mod metadata_log;
 pub mod pdu;
 mod progress;
+mod proxies;
 mod quorum;
 mod rebalance;
 mod role;
 mod session;
+mod topic_lifetimes;
 mod topic_names;
 
 use kraft_protocol::schema::messages::*;

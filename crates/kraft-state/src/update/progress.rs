@@ -5,12 +5,13 @@ use kraft_protocol::util::{Endpoint, Name, NameKind, PduRef, TimeDelta};
 use kraft_protocol::views::{ListOffsetsRequest, ListOffsetsResponse, OffsetFetchResponse};
 use smallvec::SmallVec;
 
+use super::group_history::record_lag;
 use crate::client::FetchHistory;
 use crate::facts::{
     ChangeSubject, ChangeValue, ClientKey, Facts, FetchedPartition, PartitionEntry, PendingCommit, ProduceInfo,
     RequestInfo, ResponseError, TopicPartition, offsets,
 };
-use crate::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restarts, StartAtEnd, record_lag};
+use crate::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restarts, StartAtEnd};
 use crate::latency::patterns::CommitProgress;
 use crate::latency::tracker::FetchStats;
 use crate::occurrences::{RepeatedOffset, UsualDelay};
