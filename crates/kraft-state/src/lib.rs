@@ -31,6 +31,7 @@ mod endpoint;
 mod evicted;
 pub mod facts;
 mod group;
+mod ids;
 mod latency;
 mod occurrences;
 mod partition;
@@ -47,19 +48,17 @@ pub use client::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_RE
 pub use client::{Client, Membership};
 pub use cluster::activity::ClusterActivity;
 pub use cluster::broker::{
-    AcceptedRegistration, Broker, BrokerStatus, LastHeartbeat, PlannedRestart, ProcessId, RegistrationAttempt,
-    Unfencing,
+    AcceptedRegistration, Broker, BrokerStatus, LastHeartbeat, PlannedRestart, RegistrationAttempt, Unfencing,
 };
 pub use cluster::heartbeat::SessionEnd;
-pub use cluster::key::{ClusterKey, NodeId};
 pub use cluster::life_cycle::LifeCycleSteps;
-pub use cluster::process::{BrokerProcess, MAX_PROCESSES, Stage};
+pub use cluster::process::{BrokerProcess, MAX_BROKERS, MAX_PROCESSES, Stage};
 pub use cluster::quorum::{
     Attempts, ControllerRegistrations, Leader, LeaderUpdate, LeaderlessPeriod, NodeState, Quorum, QuorumRole, Quorums,
     Resignation, SnapshotFetch,
 };
-pub use cluster::quorum_node::{QuorumNode, QuorumNodeId};
-pub use cluster::{Cluster, DEFAULT_SESSION_TIMEOUT, MAX_BROKERS};
+pub use cluster::quorum_node::QuorumNode;
+pub use cluster::{Cluster, DEFAULT_SESSION_TIMEOUT};
 pub use connection::copies::{CopyStatus, OriginalsOnly};
 pub use connection::fetch::is_fetch_api;
 pub use connection::parties::{ClientRole, Requester};
@@ -76,8 +75,9 @@ pub use endpoint::survey::{ClientAndServer, FailedHandshakes, SurveyedSegment};
 pub use group::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
 pub use group::{
     Assignment, BackwardCommits, ClientOccurrences, CommitTrend, CommittedOffset, ConsumerGroup, GroupDescription,
-    GroupMember, GroupProgress, GroupState, LagSample, LagTrend, LagValue, Restarts, Standstill,
+    GroupMember, GroupProgress, GroupState, LagValue, Restarts, Standstill,
 };
+pub use ids::{ClusterKey, NodeId, ProcessId, QuorumNodeId};
 pub use latency::breakdown::{
     BreakdownKey, ConnectionRole, EncryptedBreakdown, LatencyBreakdown, PacketLoss, Phase, PhaseTimes, RequestStats,
     SlowRequests, TimedResponses,
@@ -87,12 +87,15 @@ pub use latency::tracker::Timing;
 pub use latency::windows::ClientSums;
 pub use occurrences::{Occurrences, RepeatedOffset};
 pub use partition::appends::RequestAppends;
+pub use partition::consumed::{ConsumedPartition, LastFetch, RecordDefect};
+pub use partition::lag_trend::{LagSample, LagTrend};
+pub use partition::produced::ProducedPartition;
 pub use partition::producer_account::{Duplicates, ProducerAccount};
 pub use partition::reader_account::{ReaderAccount, ReaderChange, ReaderId, ReaderKey, Rewind};
 pub use partition::rejections::LostRecords;
 pub use partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange, ShrunkIsr};
 pub use partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
-pub use partition::{ConsumedPartition, LastFetch, Logs, ProducedPartition, RecordDefect, Truncation};
+pub use partition::truncation::{Logs, Truncation};
 pub use query::capture::Senders;
 pub use query::consumer_lag::CurrentOffsets;
 pub use query::departed::ClientsAndGroups;

@@ -5,8 +5,8 @@ use std::cell::OnceCell;
 use foldhash::HashMap;
 use kraft_protocol::util::{Cache, Endpoint, FrameRef, Timestamp};
 
-use super::MAX_CLUSTERS;
-use super::key::ClusterKey;
+use super::key::MAX_CLUSTERS;
+use crate::ids::ClusterKey;
 use crate::thresholds::MAX_ACTIVE_CONTROLLER_SILENCE;
 
 /// The latest responses and failures of the servers of one cluster.

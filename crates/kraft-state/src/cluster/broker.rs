@@ -5,11 +5,8 @@ use smallvec::SmallVec;
 
 use super::heartbeat::HeartbeatHistory;
 use crate::facts::{ClientKey, Directories, RegistrationOrigin};
+use crate::ids::ProcessId;
 use crate::occurrences::Occurrences;
-
-/// Identifies a broker process. Ids are assigned in the order in which processes appear in the capture.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ProcessId(pub(super) u32);
 
 /// A controlled shutdown after which the broker has come back.
 #[derive(Clone, Copy, Debug, PartialEq)]

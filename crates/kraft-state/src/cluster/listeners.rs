@@ -3,7 +3,7 @@
 use kraft_protocol::util::{Cache, Endpoint, PduId};
 use smallvec::SmallVec;
 
-use super::key::{ClusterKey, NodeId};
+use crate::ids::{ClusterKey, NodeId};
 
 /// The maximum number of addresses that are stored.
 const MAX_ADDRESSES: usize = 10_000;

@@ -17,24 +17,18 @@ use smallvec::SmallVec;
 use self::activity::Activities;
 use self::broker::LogReader;
 use self::heartbeat::SessionTimeoutBounds;
-use self::key::{ClusterKey, ClusterKeys, NodeId};
+use self::key::{ClusterKeys, MAX_CLUSTERS};
 use self::listeners::Listeners;
 use self::log::MetadataLog;
-use self::process::Brokers;
+use self::process::{Brokers, MAX_BROKERS};
 use self::quorum::Quorums;
 use self::quorum_node::QuorumNodes;
+use crate::ids::{ClusterKey, NodeId};
 
 /// The maximum number of log directories that are stored per cluster.
 const MAX_DIRECTORIES: usize = 100_000;
 /// The maximum number of controllers that are stored per cluster.
 const MAX_CONTROLLERS: usize = 16;
-
-/// The maximum number of brokers that are stored. The largest clusters have some hundreds, and each takes much memory.
-pub const MAX_BROKERS: usize = 2_000;
-
-/// The maximum number of clusters that are stored. If heartbeats do not reveal their cluster, each connection counts as
-/// one.
-const MAX_CLUSTERS: usize = 10_000;
 
 /// Kafka's default of `broker.session.timeout.ms`.
 pub const DEFAULT_SESSION_TIMEOUT: TimeDelta = TimeDelta::from_secs(9);

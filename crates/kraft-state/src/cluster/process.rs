@@ -4,11 +4,13 @@
 use kraft_protocol::schema::error_codes;
 use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, Timestamp};
 
-use super::MAX_BROKERS;
-use super::broker::{Broker, BrokerStatus, LoggedRegistration, ProcessId};
-use super::key::NodeId;
+use super::broker::{Broker, BrokerStatus, LoggedRegistration};
+use crate::ids::{NodeId, ProcessId};
 use crate::occurrences::Occurrences;
 use crate::thresholds::WINDOW;
+
+/// The maximum number of brokers that are stored. The largest clusters have some hundreds, and each takes much memory.
+pub const MAX_BROKERS: usize = 2_000;
 
 /// The maximum number of processes that are stored.
 pub const MAX_PROCESSES: usize = 5_000;
@@ -387,7 +389,7 @@ impl Brokers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::key::ClusterKey;
+    use crate::ids::ClusterKey;
 
     const CLUSTER: Option<Name> = Some(Name::cluster(7));
     const BROKER: NodeId = ClusterKey(Name::cluster(7)).node(1);

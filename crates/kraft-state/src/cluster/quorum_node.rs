@@ -10,11 +10,7 @@
 use kraft_protocol::util::{BoundedMap, Cache, Name};
 
 use super::quorum::{LogFetch, MAX_NODES, QuorumRole};
-
-/// Identifies a [`QuorumNode`]. Ids are assigned in order of appearance, and stay the same when the cluster id becomes
-/// known. This is not Kafka's `node.id`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct QuorumNodeId(pub(crate) u32);
+use crate::ids::QuorumNodeId;
 
 /// A process that takes part in the quorum of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

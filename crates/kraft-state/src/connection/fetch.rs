@@ -5,8 +5,8 @@ use std::cell::OnceCell;
 use kraft_protocol::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
 use kraft_protocol::util::{BoundedMap, TimeDelta};
 
-use crate::cluster::key::ClusterKey;
 use crate::facts::{FetchConfig, PartitionEntry, PartitionKey};
+use crate::ids::ClusterKey;
 
 /// The maximum number of partitions whose fetch offset is stored per connection.
 const MAX_PARTITIONS: usize = 100_000;

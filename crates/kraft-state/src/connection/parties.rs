@@ -6,9 +6,8 @@
 use kraft_protocol::util::{Name, NameKind, NameTable, PduId};
 use smallvec::SmallVec;
 
-use crate::cluster::broker::ProcessId;
-use crate::cluster::quorum_node::QuorumNodeId;
 use crate::facts::{ClientKey, intern_client_id, is_node_client_id, is_replica_fetcher};
+use crate::ids::{ProcessId, QuorumNodeId};
 
 /// The senders of the messages on a connection.
 #[derive(Debug, Default)]

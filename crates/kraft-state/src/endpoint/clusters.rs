@@ -4,8 +4,6 @@
 
 use kraft_protocol::util::{BoundedMap, Endpoint, Name};
 
-use super::EndpointState;
-
 /// The maximum number of clusters that have a [`ClusterView`].
 const MAX_CLUSTERS: usize = 100;
 /// The maximum number of advertised addresses and hosts whose cluster is stored.
@@ -31,7 +29,7 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
-    fn merge(&mut self, other: &ClusterView) {
+    pub(super) fn merge(&mut self, other: &ClusterView) {
         self.has_racks = self.has_racks.max(other.has_racks);
         self.max_replicas = self.max_replicas.max(other.max_replicas);
         self.has_unlisted_broker |= other.has_unlisted_broker;
@@ -67,35 +65,5 @@ impl ClusterViews {
     pub(crate) fn may_include(&self, cluster: Name, server: Endpoint) -> bool {
         self.by_id.get(&cluster).is_some_and(|view| view.has_other_addresses)
             || self.advertisers.get(&Endpoint::host_only(server.host)) == Some(&cluster)
-    }
-}
-
-impl EndpointState {
-    /// The cluster id of a server: from its own Metadata response, from a quorum request that it has accepted, or from a
-    /// Metadata response that advertises its IP address. Returns `None` if there is no such message.
-    pub fn cluster_of_server(&self, address: Endpoint) -> Option<Name> {
-        let server = self.servers.all.get(&address);
-        let own = server.and_then(|server| server.metadata_cluster.or(server.cluster.map(|accepted| accepted.id)));
-        own.or_else(|| self.clusters.advertisers.get(&address).copied())
-    }
-
-    /// The id of the server's cluster if it is known, or else those of all clusters that may have such a broker.
-    pub fn possible_clusters(&self, server: Endpoint) -> impl Iterator<Item = Name> {
-        let clusters = &self.clusters;
-        let known = self.cluster_of_server(server);
-        let ids = clusters.by_id.iter().map(|(id, _)| id);
-        known
-            .into_iter()
-            .chain(ids.filter(move |id| known.is_none() && clusters.may_include(*id, server)))
-    }
-
-    /// The facts about the cluster of a server. They include those of all traffic that may be of the same cluster.
-    pub fn cluster_view(&self, server: Endpoint) -> ClusterView {
-        let clusters = &self.clusters;
-        let mut view = clusters.unidentified;
-        for other in self.possible_clusters(server).filter_map(|id| clusters.by_id.get(&id)) {
-            view.merge(other);
-        }
-        view
     }
 }

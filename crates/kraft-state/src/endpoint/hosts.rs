@@ -6,7 +6,7 @@
 use foldhash::HashMap;
 use kraft_protocol::util::{FrameRef, Name, Timestamp};
 
-use crate::cluster::key::ClusterKey;
+use crate::ids::ClusterKey;
 
 /// Identifies a set of related hosts by a representative host. The value is only valid until the next message, which
 /// may merge sets.

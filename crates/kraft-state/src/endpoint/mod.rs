@@ -8,8 +8,10 @@ pub(crate) mod lookups;
 pub(crate) mod server;
 pub(crate) mod survey;
 
+use kraft_protocol::util::{Endpoint, Name};
+
 use self::advertised::AdvertisedListeners;
-use self::clusters::ClusterViews;
+use self::clusters::{ClusterView, ClusterViews};
 use self::hosts::RelatedHosts;
 use self::lookups::Lookups;
 use self::server::Servers;
@@ -41,5 +43,33 @@ impl EndpointState {
     /// The number of entries that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
         self.servers.evicted() + self.advertised.evicted() + self.registered.evicted() + self.clusters.evicted()
+    }
+
+    /// The cluster id of a server: from its own Metadata response, from a quorum request that it has accepted, or from a
+    /// Metadata response that advertises its IP address. Returns `None` if there is no such message.
+    pub fn cluster_of_server(&self, address: Endpoint) -> Option<Name> {
+        let server = self.servers.all.get(&address);
+        let own = server.and_then(|server| server.metadata_cluster.or(server.cluster.map(|accepted| accepted.id)));
+        own.or_else(|| self.clusters.advertisers.get(&address).copied())
+    }
+
+    /// The id of the server's cluster if it is known, or else those of all clusters that may have such a broker.
+    pub fn possible_clusters(&self, server: Endpoint) -> impl Iterator<Item = Name> {
+        let clusters = &self.clusters;
+        let known = self.cluster_of_server(server);
+        let ids = clusters.by_id.iter().map(|(id, _)| id);
+        known
+            .into_iter()
+            .chain(ids.filter(move |id| known.is_none() && clusters.may_include(*id, server)))
+    }
+
+    /// The facts about the cluster of a server. They include those of all traffic that may be of the same cluster.
+    pub fn cluster_view(&self, server: Endpoint) -> ClusterView {
+        let clusters = &self.clusters;
+        let mut view = clusters.unidentified;
+        for other in self.possible_clusters(server).filter_map(|id| clusters.by_id.get(&id)) {
+            view.merge(other);
+        }
+        view
     }
 }

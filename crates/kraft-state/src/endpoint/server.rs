@@ -5,7 +5,7 @@ use kraft_protocol::util::{
     BoundedMap, Cache, ConnectionId, Endpoint, FrameRef, Name, NameTable, PduId, Timestamp, is_loopback,
 };
 
-use crate::cluster::quorum_node::QuorumNodeId;
+use crate::ids::QuorumNodeId;
 use crate::thresholds::MIN_SUSTAINED_TIME;
 
 /// The maximum number of servers that are stored.

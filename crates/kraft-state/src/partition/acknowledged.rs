@@ -2,7 +2,7 @@
 
 use kraft_protocol::util::PduId;
 
-use super::LastAppend;
+use super::produced::LastAppend;
 use crate::facts::ClientKey;
 
 /// The appends to a partition since the start of the capture, or since its topic was created.

@@ -4,9 +4,9 @@ use kraft_protocol::decode::records::batch_headers;
 use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, OffsetRanges, PduRef};
 use smallvec::SmallVec;
 
-use super::ConsumedPartition;
-use crate::cluster::key::NodeId;
+use super::consumed::ConsumedPartition;
 use crate::facts::{AcquiredRecords, ClientKey, FetchedPartition, PartitionKey, TopicPartition};
+use crate::ids::NodeId;
 use crate::occurrences::Occurrences;
 use crate::thresholds::MANY_DELIVERIES;
 

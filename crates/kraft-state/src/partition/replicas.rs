@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameTable, PduRef, TimeDelta, Timestamp};
 
-use crate::cluster::key::{ClusterKey, NodeId};
 use crate::facts::{BrokerIds, IsrUpdate, NO_LEADER, TopicPartition};
+use crate::ids::{ClusterKey, NodeId};
 use crate::occurrences::Occurrences;
 use crate::thresholds::METADATA_AGE;
 

@@ -6,8 +6,8 @@ use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Endpoint, FrameRef};
 
 use crate::cluster::activity::ClusterActivity;
-use crate::cluster::key::ClusterKey;
 use crate::connection::Connection;
+use crate::ids::ClusterKey;
 use crate::state::State;
 
 /// A connection, as far as it tells when its cluster has ended.

@@ -5,8 +5,8 @@ use kraft_protocol::util::{Endpoint, Name, PduId, TimeDelta, Timestamp};
 use crate::cluster::DEFAULT_SESSION_TIMEOUT;
 use crate::cluster::broker::{Broker, BrokerStatus, LogReader};
 use crate::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
-use crate::cluster::key::{ClusterKey, NodeId};
 use crate::cluster::process::BrokerProcess;
+use crate::ids::{ClusterKey, NodeId};
 use crate::state::State;
 
 impl State {

@@ -5,9 +5,9 @@
 
 use kraft_protocol::util::{FrameRef, Name, PduId, TimeDelta, Timestamp};
 
-use crate::cluster::key::ClusterKey;
 use crate::connection::Connection;
 use crate::facts::ClientKey;
+use crate::ids::ClusterKey;
 use crate::state::State;
 use crate::thresholds::{MAX_NORMAL_WAIT, SAME_EVENT, STALE};
 

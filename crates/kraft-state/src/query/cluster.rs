@@ -10,10 +10,10 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{ConnectionId, Endpoint, Name, NameKind, NameOrigin, PduId};
 
-use crate::cluster::key::{ClusterKey, NodeId};
 use crate::connection::parties::ClusterEvidence;
 use crate::endpoint::hosts::HostSet;
 use crate::facts::{Facts, raft_node_id};
+use crate::ids::{ClusterKey, NodeId};
 use crate::state::State;
 
 /// The keys of clusters.

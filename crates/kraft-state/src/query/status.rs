@@ -6,12 +6,12 @@
 use foldhash::HashSet;
 use kraft_protocol::util::{Name, PduId, Timestamp};
 
-use crate::cluster::broker::{Broker, BrokerStatus, ProcessId};
+use crate::cluster::broker::{Broker, BrokerStatus};
 use crate::cluster::heartbeat::SessionEnd;
-use crate::cluster::key::{ClusterKey, NodeId};
 use crate::cluster::process::{BrokerProcess, Stage};
 use crate::cluster::quorum::{NodeState, QuorumRole};
-use crate::cluster::quorum_node::{QuorumNodeId, QuorumNodeStatus};
+use crate::cluster::quorum_node::QuorumNodeStatus;
+use crate::ids::{ClusterKey, NodeId, ProcessId, QuorumNodeId};
 use crate::state::State;
 use crate::thresholds::{MAX_DISCOVERY_TIME, MISSED_RESPONSE, STALE};
 

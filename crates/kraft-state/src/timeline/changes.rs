@@ -7,8 +7,8 @@
 use foldhash::HashSet;
 use kraft_protocol::util::{BoundedMap, Cache, Name, PduId, PduRef, SearchCursor, TimeDelta, Timestamp};
 
-use crate::cluster::broker::ProcessId;
 use crate::facts::{ClientKey, Vote, VoterChange};
+use crate::ids::ProcessId;
 
 /// The maximum number of distinct changes that are stored.
 const MAX_CHANGES: usize = 100_000;

@@ -7,7 +7,8 @@ use kraft_protocol::util::Endpoint;
 
 use crate::facts::{Facts, TopicPartition};
 use crate::partition::acknowledged::AcknowledgedOffsets;
-use crate::partition::{LastAppend, Logs, Truncation};
+use crate::partition::produced::LastAppend;
+use crate::partition::truncation::{Logs, Truncation};
 use crate::state::State;
 use crate::thresholds::{LONG_AGO, WINDOW};
 

@@ -9,15 +9,15 @@ use kraft_protocol::views::{AnyMessage, BrokerRegistrationRequest, BrokerRegistr
 
 use super::quorum::record_supported_level;
 use crate::cluster::broker::{
-    AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, ProcessId, RegistrationAttempt,
+    AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, RegistrationAttempt,
 };
 use crate::cluster::heartbeat::{Heartbeat, HeartbeatHistory, SessionTimeoutBounds};
-use crate::cluster::key::NodeId;
 use crate::cluster::life_cycle::{BrokerEvent, LifeCycleSteps};
 use crate::cluster::listeners::Listener;
 use crate::cluster::process::{BrokerProcess, Stage, is_final_error};
 use crate::connection::parties::Requester;
 use crate::facts::{Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, offline_directories};
+use crate::ids::{NodeId, ProcessId};
 use crate::occurrences::Occurrences;
 use crate::state::{State, Transition};
 use crate::thresholds::HEARTBEAT_JITTER;

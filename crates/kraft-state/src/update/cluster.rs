@@ -3,9 +3,9 @@
 use kraft_protocol::util::{Endpoint, FrameRef, Name, PduId};
 
 use crate::cluster::activity::ClusterActivity;
-use crate::cluster::key::ClusterKey;
 use crate::endpoint::server::AcceptedCluster;
 use crate::facts::{Facts, HeartbeatRequest};
+use crate::ids::ClusterKey;
 use crate::state::State;
 
 impl State {

@@ -8,10 +8,10 @@ use kraft_protocol::util::{Name, PduRef, Timestamp};
 use kraft_protocol::views::{PartitionChangeRecord, View};
 
 use crate::cluster::broker::{BrokerStatus, LoggedRegistration};
-use crate::cluster::key::NodeId;
 use crate::cluster::life_cycle::BrokerEvent;
 use crate::facts::log::decode_record;
 use crate::facts::{Facts, IsrUpdate, LogEntry, LogRecord, admin};
+use crate::ids::NodeId;
 use crate::partition::replicas::{IsrReport, IsrSource};
 use crate::state::State;
 use crate::timeline::changes::{BrokerChange, Change};

@@ -11,12 +11,15 @@ use crate::facts::{
     ChangeSubject, ChangeValue, ClientKey, Facts, FetchedPartition, PartitionEntry, PendingCommit, ProduceInfo,
     RequestInfo, ResponseError, TopicPartition, offsets,
 };
-use crate::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restarts, StartAtEnd};
+use crate::group::{CommittedOffset, GroupFetch, GroupProgress, Restarts, StartAtEnd};
 use crate::latency::patterns::CommitProgress;
 use crate::latency::tracker::FetchStats;
 use crate::occurrences::{RepeatedOffset, UsualDelay};
+use crate::partition::consumed::{LastFetch, PendingResume};
+use crate::partition::lag_trend::LagSample;
 use crate::partition::log_end::EndSample;
-use crate::partition::{LastAppend, LastFetch, Logs, PendingResume, ProducedPartition, TransactionStart, Truncation};
+use crate::partition::produced::{LastAppend, ProducedPartition, TransactionStart};
+use crate::partition::truncation::{Logs, Truncation};
 use crate::state::{State, Transition};
 
 /// The history of a client after one more Fetch response.

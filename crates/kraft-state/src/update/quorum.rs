@@ -10,7 +10,7 @@ use crate::cluster::broker::LogReader;
 use crate::cluster::quorum::{
     Attempts, ControllerRegistrations, Leader, NodeState, Quorum, Resignation, SnapshotFetch,
 };
-use crate::cluster::quorum_node::{DuplicateProgress, QuorumNode, QuorumNodeId};
+use crate::cluster::quorum_node::{DuplicateProgress, QuorumNode};
 use crate::connection::parties::Requester;
 use crate::connection::session::Session;
 use crate::facts::quorum::UNKNOWN_SERVER_ERROR;
@@ -18,6 +18,7 @@ use crate::facts::{
     ChangeSubject, ChangeValue, Facts, LogRecord, PendingQuorumRequest, QuorumContent, QuorumMessage, RequestInfo,
     VoterChange, quorum,
 };
+use crate::ids::QuorumNodeId;
 use crate::occurrences::Occurrences;
 use crate::query::raft::{follows_another_leader, is_duplicate_node, log_fetch, named_leader, resigned_leader};
 use crate::state::{State, Transition};

@@ -8,10 +8,11 @@ use kraft_protocol::util::{NameKind, PduId, PduRef};
 use kraft_protocol::views::{TopicNamingResponse, View};
 
 use crate::facts::TopicPartition;
+use crate::partition::consumed::ConsumedPartition;
+use crate::partition::produced::ProducedPartition;
 use crate::partition::producer_account::ProducerAccount;
 use crate::partition::reader_account::ReaderAccount;
 use crate::partition::rejections::Rejections;
-use crate::partition::{ConsumedPartition, ProducedPartition};
 use crate::state::{State, Transition};
 
 /// The number of merges that are always done immediately. Each merge visits all partitions, so further merges are

@@ -1,0 +1,90 @@
+//! The progress of one producer in one partition.
+
+use kraft_protocol::util::{Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
+
+/// A successful append to a partition, according to a Produce response.
+#[derive(Clone, Copy, Debug)]
+pub struct LastAppend {
+    /// The base offset of the appended records.
+    pub offset: i64,
+    /// The broker that appended them.
+    pub(crate) server: Endpoint,
+    /// The Produce response.
+    pub response: PduRef,
+    /// Whether the leader has responded without waiting for its followers. `false` if that is unknown.
+    pub(crate) is_acks_1: bool,
+}
+
+impl LastAppend {
+    /// Whether `append` shows that a new leader assigns an offset for the second time.
+    pub(crate) fn is_truncated_by(&self, append: LastAppend) -> bool {
+        /// Several producers may count as one client, and their responses may overtake each other by less than this.
+        const MAX_REORDERING: TimeDelta = TimeDelta::from_secs(2);
+        (1..=self.offset).contains(&append.offset)
+            && append.server != self.server
+            && append.response.time - self.response.time >= MAX_REORDERING
+    }
+}
+
+/// The start of a producer's transaction in a partition.
+#[derive(Clone, Copy, Debug)]
+pub struct TransactionStart {
+    pub transactional_id: Name,
+    /// The offset of the first record of the transaction.
+    pub first_offset: i64,
+    /// The Produce response with that offset.
+    pub(crate) response: PduId,
+}
+
+/// The progress of one producer in one partition.
+#[derive(Clone, Copy, Debug)]
+pub struct ProducedPartition {
+    /// The offset of the producer's first record in the capture.
+    pub first_offset: i64,
+    /// The Produce response with `first_offset`.
+    pub first_response: PduRef,
+    /// The timestamp of the first records, if it is so old that retention will delete them soon.
+    pub expired_timestamp: Option<Timestamp>,
+    /// The producer's last append.
+    pub last: LastAppend,
+    /// The log start offset in the last response.
+    pub log_start_offset: Option<i64>,
+    /// The producer's last transaction in the partition.
+    pub transaction: Option<TransactionStart>,
+}
+
+impl ProducedPartition {
+    /// The progress after the first append of a producer.
+    pub(crate) const fn new(
+        append: LastAppend,
+        response: PduRef,
+        expired_timestamp: Option<Timestamp>,
+    ) -> ProducedPartition {
+        ProducedPartition {
+            first_offset: append.offset,
+            first_response: response,
+            expired_timestamp,
+            last: append,
+            log_start_offset: None,
+            transaction: None,
+        }
+    }
+
+    /// Merges the entries for the topic id and the topic name of one partition, by keeping the more recent entry.
+    pub(crate) fn merge(&mut self, other: ProducedPartition) {
+        if other.last.response.time > self.last.response.time {
+            *self = other;
+        }
+    }
+
+    /// Records an append as the `start` of a transaction, unless a transaction is already open in this partition.
+    /// `last_end` is the PDU that ended the producer's previous transaction.
+    pub(crate) fn record_transactional_append(&mut self, start: TransactionStart, last_end: PduId) {
+        let is_open = self
+            .transaction
+            .is_some_and(|known| known.transactional_id == start.transactional_id && known.response > last_end);
+        if !is_open {
+            self.transaction = Some(start);
+        }
+    }
+}
