@@ -72,11 +72,12 @@ pub use endpoint::hosts::{HostFacts, HostSet};
 pub use endpoint::lookups::LookupSeries;
 pub use endpoint::server::{AcceptedCluster, Server, ServerKind, is_ipv6};
 pub use endpoint::survey::{ClientAndServer, FailedHandshakes, SurveyedSegment};
+pub use group::consumer_group::{Assignment, ConsumerGroup};
+pub use group::group_state::{GroupDescription, GroupState};
+pub use group::history::LagValue;
+pub use group::members::GroupMember;
+pub use group::progress::{BackwardCommits, CommitTrend, CommittedOffset, GroupProgress, Restarts, Standstill};
 pub use group::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
-pub use group::{
-    Assignment, BackwardCommits, ClientOccurrences, CommitTrend, CommittedOffset, ConsumerGroup, GroupDescription,
-    GroupMember, GroupProgress, GroupState, LagValue, Restarts, Standstill,
-};
 pub use ids::{ClusterKey, NodeId, ProcessId, QuorumNodeId};
 pub use latency::breakdown::{
     BreakdownKey, ConnectionRole, EncryptedBreakdown, LatencyBreakdown, PacketLoss, Phase, PhaseTimes, RequestStats,
@@ -85,7 +86,7 @@ pub use latency::breakdown::{
 pub use latency::patterns::{ClientPatterns, CommitPattern, ProducePattern};
 pub use latency::tracker::Timing;
 pub use latency::windows::ClientSums;
-pub use occurrences::{Occurrences, RepeatedOffset};
+pub use occurrences::{ClientOccurrences, Occurrences, RepeatedOffset};
 pub use partition::appends::RequestAppends;
 pub use partition::consumed::{ConsumedPartition, LastFetch, RecordDefect};
 pub use partition::lag_trend::{LagSample, LagTrend};

@@ -2,6 +2,7 @@
 
 use kraft_protocol::util::{FrameRef, PduRef, TimeDelta, Timestamp};
 
+use crate::facts::ClientKey;
 use crate::thresholds::{LATE_RESPONSE, OFTEN, WINDOW};
 
 /// A position in the capture at which something can occur: a frame or a PDU.
@@ -135,6 +136,26 @@ impl UsualDelay {
             self.longest = self.longest.max(delay);
             self.confirmed_at = now;
             self.shorter_count = 0;
+        }
+    }
+}
+
+/// A series of messages of a group, and the client of the latest one.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientOccurrences {
+    /// The messages.
+    pub occurrences: Occurrences<PduRef>,
+    /// The client of the latest message.
+    pub client: ClientKey,
+}
+
+impl ClientOccurrences {
+    /// Returns `previous` with one more message, or starts a series if `previous` is `None`.
+    pub(crate) fn after(previous: Option<ClientOccurrences>, client: ClientKey, pdu: PduRef) -> ClientOccurrences {
+        let earlier = previous.map(|previous| previous.occurrences);
+        ClientOccurrences {
+            occurrences: Occurrences::after(earlier, pdu),
+            client,
         }
     }
 }

@@ -7,7 +7,7 @@
 
 use kraft_protocol::util::{Cache, Endpoint, Name, TimeDelta, Timestamp};
 
-use super::CommittedOffset;
+use super::progress::CommittedOffset;
 use crate::facts::TopicPartition;
 
 /// The maximum number of [`CommitSeries`] that are stored.

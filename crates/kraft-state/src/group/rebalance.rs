@@ -8,9 +8,8 @@ use std::sync::Arc;
 
 use kraft_protocol::util::{BoundedMap, Cache, Name, PduId, PduRef, TimeDelta, Timestamp};
 
-use super::ClientOccurrences;
 use crate::facts::{ClientKey, MemberId, TopicPartition};
-use crate::occurrences::Occurrences;
+use crate::occurrences::{ClientOccurrences, Occurrences};
 
 /// The maximum number of rebalances that are stored, of all groups together.
 const MAX_REBALANCES: usize = 10_000;

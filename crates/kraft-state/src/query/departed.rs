@@ -8,7 +8,9 @@ use kraft_protocol::util::{Name, Timestamp};
 use crate::connection::parties::ClientRole;
 use crate::evicted::EvictedGroup;
 use crate::facts::ClientKey;
-use crate::group::{ConsumerGroup, GroupProgress, GroupState};
+use crate::group::consumer_group::ConsumerGroup;
+use crate::group::group_state::GroupState;
+use crate::group::progress::GroupProgress;
 use crate::state::State;
 use crate::thresholds::WINDOW;
 

@@ -6,8 +6,9 @@ use kraft_protocol::util::{ConnectionId, Direction, Name};
 use crate::connection::Connection;
 use crate::facts::group::REBALANCE_IN_PROGRESS;
 use crate::facts::{ClientKey, MemberId, TopicPartition};
-use crate::group::coordinator::Coordinator;
-use crate::group::{ConsumerGroup, GroupMember, GroupProgress};
+use crate::group::consumer_group::{ConsumerGroup, Coordinator};
+use crate::group::members::GroupMember;
+use crate::group::progress::GroupProgress;
 use crate::state::State;
 use crate::thresholds::STALE;
 

@@ -3,7 +3,7 @@
 use kraft_protocol::util::Name;
 
 use crate::facts::TopicPartition;
-use crate::group::coordinator::Coordinator;
+use crate::group::consumer_group::Coordinator;
 use crate::state::State;
 
 impl State {

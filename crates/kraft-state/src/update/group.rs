@@ -16,8 +16,9 @@ use crate::facts::group::{
 use crate::facts::{
     DescribedGroup, Facts, GroupRequest, GroupResponse, LeavingMember, MemberAction, MemberId, PendingGroupRequest,
 };
-use crate::group::coordinator::Coordinator;
-use crate::group::{Assignment, GroupDescription, GroupMember, GroupState};
+use crate::group::consumer_group::{Assignment, Coordinator};
+use crate::group::group_state::{GroupDescription, GroupState};
+use crate::group::members::GroupMember;
 use crate::state::State;
 use crate::timeline::changes::{Change, GroupChange};
 

@@ -2,7 +2,10 @@
 
 use kraft_protocol::util::{Name, StateSummary, Timestamp};
 
-use crate::group::{ConsumerGroup, GroupState, Groups, LagValue};
+use crate::group::Groups;
+use crate::group::consumer_group::ConsumerGroup;
+use crate::group::group_state::GroupState;
+use crate::group::history::LagValue;
 use crate::state::State;
 
 /// The number of groups for which a [`GroupHistory`] is kept.

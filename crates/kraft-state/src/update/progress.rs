@@ -11,7 +11,7 @@ use crate::facts::{
     ChangeSubject, ChangeValue, ClientKey, Facts, FetchedPartition, PartitionEntry, PendingCommit, ProduceInfo,
     RequestInfo, ResponseError, TopicPartition, offsets,
 };
-use crate::group::{CommittedOffset, GroupFetch, GroupProgress, Restarts, StartAtEnd};
+use crate::group::progress::{CommittedOffset, GroupFetch, GroupProgress, Restarts, StartAtEnd};
 use crate::latency::patterns::CommitProgress;
 use crate::latency::tracker::FetchStats;
 use crate::occurrences::{RepeatedOffset, UsualDelay};
