@@ -52,12 +52,11 @@ pub use cluster::broker::{
 };
 pub use cluster::heartbeat::SessionEnd;
 pub use cluster::life_cycle::LifeCycleSteps;
+pub use cluster::node_state::{Attempts, ControllerRegistrations, NodeState, SnapshotFetch};
 pub use cluster::process::{BrokerProcess, MAX_BROKERS, MAX_PROCESSES, Stage};
-pub use cluster::quorum::{
-    Attempts, ControllerRegistrations, Leader, LeaderUpdate, LeaderlessPeriod, NodeState, Quorum, QuorumRole, Quorums,
-    Resignation, SnapshotFetch,
-};
+pub use cluster::quorum::{Leader, LeaderUpdate, LeaderlessPeriod, Quorum};
 pub use cluster::quorum_node::QuorumNode;
+pub use cluster::quorums::{QuorumRole, Quorums, Resignation};
 pub use cluster::{Cluster, DEFAULT_SESSION_TIMEOUT};
 pub use connection::copies::{CopyStatus, OriginalsOnly};
 pub use connection::fetch::is_fetch_api;

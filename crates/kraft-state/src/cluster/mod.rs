@@ -7,9 +7,12 @@ pub(crate) mod key;
 pub(crate) mod life_cycle;
 pub(crate) mod listeners;
 pub(crate) mod log;
+pub(crate) mod log_fetch;
+pub(crate) mod node_state;
 pub(crate) mod process;
 pub(crate) mod quorum;
 pub(crate) mod quorum_node;
+pub(crate) mod quorums;
 
 use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, TimeDelta};
 use smallvec::SmallVec;
@@ -21,8 +24,8 @@ use self::key::{ClusterKeys, MAX_CLUSTERS};
 use self::listeners::Listeners;
 use self::log::MetadataLog;
 use self::process::{Brokers, MAX_BROKERS};
-use self::quorum::Quorums;
 use self::quorum_node::QuorumNodes;
+use self::quorums::Quorums;
 use crate::ids::{ClusterKey, NodeId};
 
 /// The maximum number of log directories that are stored per cluster.

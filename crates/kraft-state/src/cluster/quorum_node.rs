@@ -9,7 +9,8 @@
 
 use kraft_protocol::util::{BoundedMap, Cache, Name};
 
-use super::quorum::{LogFetch, MAX_NODES, QuorumRole};
+use super::log_fetch::LogFetch;
+use super::quorums::{MAX_NODES, QuorumRole};
 use crate::ids::QuorumNodeId;
 
 /// A process that takes part in the quorum of a cluster.

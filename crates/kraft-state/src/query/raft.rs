@@ -4,8 +4,11 @@ use kraft_protocol::schema::error_codes;
 use kraft_protocol::util::{ConnectionId, Name, NameKind, Timestamp};
 use smallvec::SmallVec;
 
-use crate::cluster::quorum::{Leader, LeaderlessPeriod, LogFetch, NodeProgress, NodeState, Resignation};
+use crate::cluster::log_fetch::LogFetch;
+use crate::cluster::node_state::{NodeProgress, NodeState};
+use crate::cluster::quorum::{Leader, LeaderlessPeriod};
 use crate::cluster::quorum_node::QuorumNode;
+use crate::cluster::quorums::Resignation;
 use crate::connection::parties::Requester;
 use crate::facts::{Facts, LeaderAndEpoch, QuorumContent, QuorumMessage, Vote};
 use crate::state::State;

@@ -8,9 +8,10 @@ use kraft_protocol::util::{Name, PduId, Timestamp};
 
 use crate::cluster::broker::{Broker, BrokerStatus};
 use crate::cluster::heartbeat::SessionEnd;
+use crate::cluster::node_state::NodeState;
 use crate::cluster::process::{BrokerProcess, Stage};
-use crate::cluster::quorum::{NodeState, QuorumRole};
 use crate::cluster::quorum_node::QuorumNodeStatus;
+use crate::cluster::quorums::QuorumRole;
 use crate::ids::{ClusterKey, NodeId, ProcessId, QuorumNodeId};
 use crate::state::State;
 use crate::thresholds::{MAX_DISCOVERY_TIME, MISSED_RESPONSE, STALE};

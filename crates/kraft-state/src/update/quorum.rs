@@ -7,10 +7,10 @@ use kraft_protocol::util::{Direction, Name};
 use kraft_protocol::views::{Body, View};
 
 use crate::cluster::broker::LogReader;
-use crate::cluster::quorum::{
-    Attempts, ControllerRegistrations, Leader, NodeState, Quorum, Resignation, SnapshotFetch,
-};
+use crate::cluster::node_state::{Attempts, ControllerRegistrations, NodeState, SnapshotFetch};
+use crate::cluster::quorum::{Leader, Quorum};
 use crate::cluster::quorum_node::{DuplicateProgress, QuorumNode};
+use crate::cluster::quorums::Resignation;
 use crate::connection::parties::Requester;
 use crate::connection::session::Session;
 use crate::facts::quorum::UNKNOWN_SERVER_ERROR;
