@@ -163,13 +163,13 @@ pub struct NodeState {
 }
 
 impl NodeState {
-    pub(super) fn new(pdu: PduId, time: Timestamp) -> NodeState {
+    pub(super) fn new(at: PduRef) -> NodeState {
         NodeState {
             is_candidate: false,
             epoch: -1,
             log_end_offset: None,
-            last_pdu: pdu,
-            last_seen_at: time,
+            last_pdu: at.pdu,
+            last_seen_at: at.time,
             has_fetch_error: false,
             attempts: None,
             supported_level: None,

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use kraft_protocol::util::{PduId, Timestamp};
+use kraft_protocol::util::{PduId, PduRef, Timestamp};
 use smallvec::SmallVec;
 
 use crate::facts::VoterChange;
@@ -216,10 +216,10 @@ impl Quorum {
 
     /// Records a message that shows that `epoch` has no leader. Ignored if a later epoch is known to have one, or if
     /// `epoch` is only that of candidates whom the voters ignore.
-    pub(crate) fn record_no_leader(&mut self, epoch: i32, pdu: PduId, time: Timestamp) {
+    pub(crate) fn record_no_leader(&mut self, epoch: i32, at: PduRef) {
         let is_ignoring = self
             .candidate_ignored_at
-            .is_some_and(|at| time - at < MAX_ELECTION_TIME);
+            .is_some_and(|ignored_at| at.time - ignored_at < MAX_ELECTION_TIME);
         if self
             .leader()
             .is_some_and(|newest| newest.epoch > epoch || (is_ignoring && newest.epoch < epoch))
@@ -227,8 +227,8 @@ impl Quorum {
             return;
         }
         let period = self.leaderless.get_or_insert(LeaderlessPeriod {
-            since: pdu,
-            began: time,
+            since: at.pdu,
+            began: at.time,
             first_epoch: epoch,
             last_epoch: epoch,
         });
@@ -254,6 +254,14 @@ impl Quorum {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn at(pdu: u32, time: i64) -> PduRef {
+        PduRef {
+            pdu: PduId(pdu),
+            frame: pdu,
+            time: Timestamp(time),
+        }
+    }
 
     fn leader(epoch: i32, node: i32) -> Leader {
         Leader {
@@ -301,10 +309,10 @@ mod tests {
     fn an_old_leader_does_not_lead_a_later_epoch() {
         let mut quorum = Quorum::default();
         quorum.record_leader(leader(3, 1));
-        quorum.record_no_leader(2, PduId(1), Timestamp(1));
+        quorum.record_no_leader(2, at(1, 1));
         assert_eq!(quorum.leaderless(), None, "epoch 2 is over");
-        quorum.record_no_leader(3, PduId(2), Timestamp(2));
-        quorum.record_no_leader(6, PduId(3), Timestamp(3));
+        quorum.record_no_leader(3, at(2, 2));
+        quorum.record_no_leader(6, at(3, 3));
         let since = LeaderlessPeriod {
             since: PduId(2),
             began: Timestamp(2),

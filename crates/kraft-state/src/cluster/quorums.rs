@@ -2,7 +2,7 @@
 //!
 //! The size of this state depends on the number of nodes, up to a limit, and not on the number of messages.
 
-use kraft_protocol::util::{BoundedMap, Name, PduId, Timestamp};
+use kraft_protocol::util::{BoundedMap, Name, PduId, PduRef, Timestamp};
 
 use super::log_fetch::LogFetch;
 use super::node_state::{DeniedVote, GrantedVotes, NodeProgress, NodeState, RejectedVotes};
@@ -92,17 +92,16 @@ impl Quorums {
         self.nodes.get(&(cluster, node))
     }
 
-    /// The state of a node, for updating. A new node is added with `pdu` as its last message.
-    pub(crate) fn node_mut(&mut self, cluster: Name, node: i32, pdu: PduId, time: Timestamp) -> &mut NodeState {
-        self.nodes
-            .get_or_insert_with((cluster, node), || NodeState::new(pdu, time))
+    /// The state of a node, for updating. A new node is added with `at` as its last message.
+    pub(crate) fn node_mut(&mut self, cluster: Name, node: i32, at: PduRef) -> &mut NodeState {
+        self.nodes.get_or_insert_with((cluster, node), || NodeState::new(at))
     }
 
-    /// Records that a node has sent `pdu`, and returns the node.
-    pub(crate) fn record_message(&mut self, cluster: Name, node: i32, pdu: PduId, time: Timestamp) -> &mut NodeState {
-        let sender = self.node_mut(cluster, node, pdu, time);
-        sender.last_pdu = pdu;
-        sender.last_seen_at = time;
+    /// Records that a node has sent the message `at`, and returns the node.
+    pub(crate) fn record_message(&mut self, cluster: Name, node: i32, at: PduRef) -> &mut NodeState {
+        let sender = self.node_mut(cluster, node, at);
+        sender.last_pdu = at.pdu;
+        sender.last_seen_at = at.time;
         sender
     }
 
@@ -179,8 +178,8 @@ impl Quorums {
         }
     }
 
-    /// Records the leader that a message names. Returns the change, or `None` if the leader is not new.
-    pub(crate) fn record_leader(&mut self, cluster: Name, leader: Leader) -> Option<Change> {
+    /// Records the leader that the message `at` names. Returns the change, or `None` if the leader is not new.
+    pub(crate) fn record_leader(&mut self, cluster: Name, leader: Leader, at: PduRef) -> Option<Change> {
         let quorum = self.get_or_insert(cluster);
         let previous = quorum.leader().map(|previous| previous.node);
         let is_new = previous.is_some()
@@ -192,7 +191,7 @@ impl Quorums {
         }
         quorum.record_elector(leader.node);
 
-        let winner = self.node_mut(cluster, leader.node, leader.pdu, leader.began);
+        let winner = self.node_mut(cluster, leader.node, at);
         winner.is_candidate = false;
         winner.attempts = None;
         winner.raise_epoch(leader.epoch);
@@ -207,15 +206,9 @@ impl Quorums {
     }
 
     /// Records that a leader has resigned. Returns the change, or `None` if the last known leader is another one.
-    pub(crate) fn record_resignation(
-        &mut self,
-        cluster: Name,
-        resignation: Resignation,
-        pdu: PduId,
-        time: Timestamp,
-    ) -> Option<Change> {
+    pub(crate) fn record_resignation(&mut self, cluster: Name, resignation: Resignation, at: PduRef) -> Option<Change> {
         let Resignation { node, epoch, .. } = resignation;
-        let former_leader = self.record_message(cluster, node, pdu, time);
+        let former_leader = self.record_message(cluster, node, at);
         former_leader.raise_epoch(epoch);
         if resignation.is_announced {
             former_leader.ended_epoch = epoch;
@@ -230,24 +223,24 @@ impl Quorums {
         {
             return None;
         }
-        quorum.record_no_leader(epoch, pdu, time);
+        quorum.record_no_leader(epoch, at);
         Some(Change::LeaderResigned { node })
     }
 
     /// Records a Vote request, and returns the change.
-    pub(crate) fn record_vote_request(&mut self, cluster: Name, vote: Vote, request: PduId, time: Timestamp) -> Change {
-        let candidate = self.record_message(cluster, vote.candidate, request, time);
+    pub(crate) fn record_vote_request(&mut self, cluster: Name, vote: Vote, request: PduRef) -> Change {
+        let candidate = self.record_message(cluster, vote.candidate, request);
         candidate.log_end_offset = Some(vote.last_offset);
         candidate.is_candidate = true;
         candidate.raise_epoch(vote.epoch);
         if !vote.pre_vote {
-            candidate.candidacy = Some((vote.epoch, request));
+            candidate.candidacy = Some((vote.epoch, request.pdu));
         }
 
         let quorum = self.get_or_insert(cluster);
         quorum.longest_log = quorum.longest_log.max(Some(vote.last_offset));
-        quorum.last_vote_request = Some(request);
-        quorum.record_no_leader(vote.epoch, request, time);
+        quorum.last_vote_request = Some(request.pdu);
+        quorum.record_no_leader(vote.epoch, request);
         quorum.record_elector(vote.candidate);
         if let Some(voter) = vote.voter {
             quorum.record_elector(voter);
@@ -308,13 +301,12 @@ impl Quorums {
         node: i32,
         offset: i64,
         epoch: i32,
-        request: PduId,
-        time: Timestamp,
+        request: PduRef,
     ) -> Option<Change> {
         let quorum = self.get_or_insert(cluster);
         quorum.longest_log = quorum.longest_log.max(Some(offset));
         let high_watermark = quorum.high_watermark;
-        let replica = self.record_message(cluster, node, request, time);
+        let replica = self.record_message(cluster, node, request);
         let is_first = replica.log_end_offset.is_none();
         replica.is_candidate = false;
         replica.log_end_offset = Some(offset);
@@ -322,9 +314,9 @@ impl Quorums {
 
         let mut progress = NodeProgress {
             offset,
-            since: request,
-            last: request,
-            last_at: time,
+            since: request.pdu,
+            last: request.pdu,
+            last_at: request.time,
             behind: None,
             responses: 0,
             high_watermark,
@@ -336,7 +328,7 @@ impl Quorums {
         }
         let is_behind = high_watermark.is_some_and(|high_watermark| high_watermark > offset);
         if is_behind && progress.behind.is_none() {
-            progress.behind = Some((request, time));
+            progress.behind = Some((request.pdu, request.time));
             progress.responses = 0;
         }
         replica.progress = Some(progress);
@@ -375,6 +367,14 @@ mod tests {
 
     const CLUSTER: Name = Name::cluster(7);
 
+    fn at(pdu: u32, time: i64) -> PduRef {
+        PduRef {
+            pdu: PduId(pdu),
+            frame: pdu,
+            time: Timestamp(time),
+        }
+    }
+
     fn leader(epoch: i32, node: i32) -> Leader {
         Leader {
             epoch,
@@ -385,8 +385,7 @@ mod tests {
     }
 
     fn fetch(quorums: &mut Quorums, node: i32, offset: i64, pdu: u32, time: i64) {
-        let time = Timestamp(time);
-        quorums.record_fetch_request(CLUSTER, node, offset, 7, PduId(pdu), time);
+        quorums.record_fetch_request(CLUSTER, node, offset, 7, at(pdu, time));
         quorums.record_fetch_response(CLUSTER, node);
     }
 
@@ -427,7 +426,7 @@ mod tests {
         let mut quorums = Quorums::default();
         set_high_watermark(&mut quorums, 100);
         for time in 0..9 {
-            quorums.record_fetch_request(CLUSTER, 2, 5, 7, PduId(0), Timestamp(time));
+            quorums.record_fetch_request(CLUSTER, 2, 5, 7, at(0, time));
         }
         assert_eq!(
             quorums.node(CLUSTER, 2).and_then(|node| node.stalled_for(Timestamp(9))),
@@ -446,7 +445,7 @@ mod tests {
             pre_vote,
         };
         for (epoch, pre_vote) in [(3, true), (4, false), (4, false)] {
-            quorums.record_vote_request(CLUSTER, vote(epoch, pre_vote), PduId(0), Timestamp(0));
+            quorums.record_vote_request(CLUSTER, vote(epoch, pre_vote), at(0, 0));
             quorums.record_vote_granted(CLUSTER, vote(epoch, pre_vote));
         }
         let node = quorums.node(CLUSTER, 1).expect("the candidate is known");
@@ -462,7 +461,7 @@ mod tests {
         let mut quorums = Quorums::default();
         let roles = |quorums: &Quorums| [1, 2, 3, 7].map(|node| quorums.role(CLUSTER, node));
         use QuorumRole::{Follower, Leader, Observer, Replica, Resigned, Voter};
-        quorums.record_leader(CLUSTER, leader(3, 1));
+        quorums.record_leader(CLUSTER, leader(3, 1), at(3, 0));
         for node in [1, 2, 3, 7] {
             fetch(&mut quorums, node, 0, 0, 0);
         }
@@ -474,18 +473,16 @@ mod tests {
         quorums.get_or_insert(CLUSTER).set_voters(1..=3, PduId(5));
         assert_eq!(roles(&quorums), [Leader, Follower, Follower, Observer]);
         // Nobody says that the leader has resigned, but the next epoch has none.
-        quorums
-            .get_or_insert(CLUSTER)
-            .record_no_leader(4, PduId(6), Timestamp(6));
+        quorums.get_or_insert(CLUSTER).record_no_leader(4, at(6, 6));
         assert_eq!(roles(&quorums), [Voter, Voter, Voter, Observer]);
         let resignation = Resignation {
             node: 1,
             epoch: 3,
             is_announced: true,
         };
-        quorums.record_resignation(CLUSTER, resignation, PduId(7), Timestamp(7));
+        quorums.record_resignation(CLUSTER, resignation, at(7, 7));
         assert_eq!(roles(&quorums), [Resigned, Voter, Voter, Observer]);
-        quorums.record_leader(CLUSTER, leader(5, 2));
+        quorums.record_leader(CLUSTER, leader(5, 2), at(5, 0));
         assert_eq!(roles(&quorums), [Follower, Leader, Follower, Observer]);
     }
 
@@ -494,7 +491,7 @@ mod tests {
         let mut quorums = Quorums::default();
         let placeholder = Name::cluster(3);
         quorums.get_or_insert(placeholder).record_leader(leader(3, 1));
-        quorums.record_message(placeholder, 1, PduId(0), Timestamp(0));
+        quorums.record_message(placeholder, 1, at(0, 0));
         assert!(quorums.rename_cluster(placeholder, CLUSTER));
         assert_eq!(quorums.get(CLUSTER).and_then(Quorum::leader), Some(leader(3, 1)));
         assert!(quorums.node(CLUSTER, 1).is_some());

@@ -366,10 +366,11 @@ impl QuorumUpdater<'_> {
 
         let Some(named) = self.message.leader else { return };
         let Some(leader) = named_leader(named, facts) else {
-            self.quorum().record_no_leader(named.epoch, facts.id, facts.now);
+            self.quorum().record_no_leader(named.epoch, facts.pdu_ref());
             return;
         };
-        if let Some(change) = self.state.cluster.quorums.record_leader(self.cluster, leader) {
+        let quorums = &mut self.state.cluster.quorums;
+        if let Some(change) = quorums.record_leader(self.cluster, leader, facts.pdu_ref()) {
             self.state
                 .cluster
                 .quorum_nodes
@@ -418,11 +419,11 @@ impl QuorumUpdater<'_> {
     }
 
     fn record_resignation(&mut self, resignation: Resignation) {
-        let change =
-            self.state
-                .cluster
-                .quorums
-                .record_resignation(self.cluster, resignation, self.facts.id, self.facts.now);
+        let change = self
+            .state
+            .cluster
+            .quorums
+            .record_resignation(self.cluster, resignation, self.facts.pdu_ref());
         if let Some(change) = change {
             self.record_change(change);
         }
@@ -432,11 +433,11 @@ impl QuorumUpdater<'_> {
     fn apply_content(&mut self) {
         match self.message.content {
             QuorumContent::VoteRequest(vote) => {
-                let change =
-                    self.state
-                        .cluster
-                        .quorums
-                        .record_vote_request(self.cluster, vote, self.facts.id, self.facts.now);
+                let change = self
+                    .state
+                    .cluster
+                    .quorums
+                    .record_vote_request(self.cluster, vote, self.facts.pdu_ref());
                 self.record_change(change);
             }
             QuorumContent::VoteResponse { granted } => self.on_vote_response(granted),
@@ -508,7 +509,7 @@ impl QuorumUpdater<'_> {
             self.state
                 .cluster
                 .quorums
-                .record_fetch_request(self.cluster, replica, offset, epoch, facts.id, facts.now);
+                .record_fetch_request(self.cluster, replica, offset, epoch, facts.pdu_ref());
         if let Some(change) = change {
             self.record_change(change);
         }
@@ -766,7 +767,7 @@ impl QuorumUpdater<'_> {
         self.state
             .cluster
             .quorums
-            .node_mut(self.cluster, id, self.facts.id, self.facts.now)
+            .node_mut(self.cluster, id, self.facts.pdu_ref())
     }
 
     /// Records that the node `id` has sent this message, and returns the node.
@@ -774,7 +775,7 @@ impl QuorumUpdater<'_> {
         self.state
             .cluster
             .quorums
-            .record_message(self.cluster, id, self.facts.id, self.facts.now)
+            .record_message(self.cluster, id, self.facts.pdu_ref())
     }
 
     /// Records that the server of the connection has sent this message, if its `node.id` is known.
