@@ -4,7 +4,7 @@ use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, PduId, PduRef, Time
 use smallvec::SmallVec;
 
 use super::log_fetch::LastLogFetches;
-use super::quorum::Quorum;
+use super::quorum::{MAX_VOTERS, Quorum};
 use crate::facts::{Release, Vote};
 use crate::occurrences::Occurrences;
 use crate::thresholds::{LONG_FETCH_PAUSE, STOP_AFTER_REMOVAL};
@@ -28,32 +28,32 @@ pub struct NodeProgress {
     /// The number of successful responses since the request in `behind`, or else since the offset last changed.
     pub responses: u32,
     /// The high watermark at the time of the last request.
-    pub(super) high_watermark: Option<i64>,
+    high_watermark: Option<i64>,
 }
 
 impl NodeProgress {
     /// The high watermark at the node's last request, and the current one. Returns `None` unless the log has grown.
     pub fn growth(&self, quorum: &Quorum) -> Option<(i64, i64)> {
         let then = self.high_watermark?;
-        let now = quorum.high_watermark?;
+        let now = quorum.high_watermark()?;
         if now > then { Some((then, now)) } else { None }
     }
 }
 
 /// The votes that a candidate has received in one round.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct GrantedVotes {
-    pub(super) epoch: i32,
-    pub(super) pre_vote: bool,
-    pub(super) count: u32,
+struct GrantedVotes {
+    epoch: i32,
+    pre_vote: bool,
+    count: u32,
 }
 
 /// A vote that one voter has denied to a candidate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct DeniedVote {
-    pub(super) voter: i32,
-    pub(super) epoch: i32,
-    pub(super) pre_vote: bool,
+struct DeniedVote {
+    voter: i32,
+    epoch: i32,
+    pre_vote: bool,
 }
 
 /// The votes that a node has requested in vain, because the voters follow another leader.
@@ -141,15 +141,15 @@ pub struct NodeState {
     /// The epoch and the request of the node's last candidacy. Pre-votes do not count.
     pub candidacy: Option<(i32, PduId)>,
     /// The votes that the node has received in its latest successful round.
-    pub(super) granted_votes: GrantedVotes,
+    granted_votes: GrantedVotes,
     /// The last vote that each voter has denied to the node.
-    pub(super) denied_votes: SmallVec<[DeniedVote; 4]>,
+    denied_votes: SmallVec<[DeniedVote; 4]>,
     /// The votes rejected by voters that follow another leader, since the node last fetched or received a vote.
     pub rejected_votes: Option<RejectedVotes>,
     /// The last epoch in which the node stopped being the leader without announcing it.
-    pub(super) stepped_down_epoch: i32,
+    stepped_down_epoch: i32,
     /// The last epoch that the node ended with an EndQuorumEpoch request.
-    pub(super) ended_epoch: i32,
+    ended_epoch: i32,
     /// The snapshot that the node is fetching.
     pub snapshot: Option<SnapshotFetch>,
     /// The number of times that the node has requested the start of that snapshot.
@@ -218,6 +218,107 @@ impl NodeState {
     pub fn lag(&self) -> Option<i64> {
         let progress = self.progress?;
         Some(progress.high_watermark?.saturating_sub(progress.offset).max(0))
+    }
+
+    /// Records that the node leads `epoch`.
+    pub(super) fn record_election(&mut self, epoch: i32) {
+        self.is_candidate = false;
+        self.attempts = None;
+        self.raise_epoch(epoch);
+    }
+
+    /// Records that the node has given up its leadership in `epoch`, with an EndQuorumEpoch request if it `is_announced`.
+    pub(super) fn record_resignation(&mut self, epoch: i32, is_announced: bool) {
+        self.raise_epoch(epoch);
+        if is_announced {
+            self.ended_epoch = epoch;
+        } else {
+            self.stepped_down_epoch = epoch;
+        }
+    }
+
+    /// Records that the node requests a vote.
+    pub(super) fn record_vote_request(&mut self, vote: Vote, request: PduId) {
+        self.log_end_offset = Some(vote.last_offset);
+        self.is_candidate = true;
+        self.raise_epoch(vote.epoch);
+        if !vote.pre_vote {
+            self.candidacy = Some((vote.epoch, request));
+        }
+    }
+
+    /// Records that the node has received a vote.
+    pub(super) fn record_vote_granted(&mut self, vote: Vote) {
+        self.rejected_votes = None;
+        self.granted_votes = GrantedVotes {
+            epoch: vote.epoch,
+            pre_vote: vote.pre_vote,
+            count: self.votes(vote.epoch, vote.pre_vote).saturating_add(1),
+        };
+    }
+
+    /// Records that a voter has rejected the `request` of the node at `time`.
+    pub(super) fn record_vote_rejected(
+        &mut self,
+        vote: Vote,
+        request: PduId,
+        time: Timestamp,
+        follows_other_leader: bool,
+    ) {
+        if let Some(voter) = vote.voter {
+            self.denied_votes.retain(|denied| denied.voter != voter);
+            self.denied_votes.push(DeniedVote {
+                voter,
+                epoch: vote.epoch,
+                pre_vote: vote.pre_vote,
+            });
+            if self.denied_votes.len() > MAX_VOTERS {
+                self.denied_votes.remove(0);
+            }
+        }
+
+        if follows_other_leader {
+            let rejected = self.rejected_votes.get_or_insert(RejectedVotes {
+                since: request,
+                began: time,
+                count: 0,
+            });
+            rejected.count = rejected.count.saturating_add(1);
+        }
+    }
+
+    /// Records a Fetch request of the node. `high_watermark` is that of its quorum at that time.
+    pub(super) fn record_fetch_request(
+        &mut self,
+        offset: i64,
+        epoch: i32,
+        high_watermark: Option<i64>,
+        request: PduRef,
+    ) {
+        self.is_candidate = false;
+        self.log_end_offset = Some(offset);
+        self.raise_epoch(epoch);
+
+        let mut progress = NodeProgress {
+            offset,
+            since: request.pdu,
+            last: request.pdu,
+            last_at: request.time,
+            behind: None,
+            responses: 0,
+            high_watermark,
+        };
+        if let Some(previous) = self.progress.filter(|previous| previous.offset == offset) {
+            progress.since = previous.since;
+            progress.behind = previous.behind;
+            progress.responses = previous.responses;
+        }
+        let is_behind = high_watermark.is_some_and(|high_watermark| high_watermark > offset);
+        if is_behind && progress.behind.is_none() {
+            progress.behind = Some((request.pdu, request.time));
+            progress.responses = 0;
+        }
+        self.progress = Some(progress);
     }
 
     /// Records a successful Fetch response for the node.

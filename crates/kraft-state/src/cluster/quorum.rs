@@ -56,16 +56,16 @@ pub struct Quorum {
     /// The most recent leaders, sorted by epoch.
     leaders: VecDeque<Leader>,
     /// The highest high watermark since `high_watermark_epoch` began.
-    pub(super) high_watermark: Option<i64>,
+    high_watermark: Option<i64>,
     /// The latest epoch in which a response has had a high watermark.
     high_watermark_epoch: Option<i32>,
     /// The ids of the voters; empty while they are unknown.
-    pub(super) voters: SmallVec<[i32; 8]>,
+    voters: SmallVec<[i32; 8]>,
     /// The message that lists the voters.
     voters_pdu: Option<PduId>,
     /// The nodes that have taken part in elections. Only needed while the voters are unknown.
     electors: SmallVec<[i32; 8]>,
-    pub(super) leaderless: Option<LeaderlessPeriod>,
+    leaderless: Option<LeaderlessPeriod>,
     /// The time at which a voter has last kept its leader although a candidate was in a later epoch.
     candidate_ignored_at: Option<Timestamp>,
     /// The last request for a vote or a pre-vote.

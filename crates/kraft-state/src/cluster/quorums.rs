@@ -5,8 +5,8 @@
 use kraft_protocol::util::{BoundedMap, Name, PduId, PduRef, Timestamp};
 
 use super::log_fetch::LogFetch;
-use super::node_state::{DeniedVote, GrantedVotes, NodeProgress, NodeState, RejectedVotes};
-use super::quorum::{Leader, LeaderUpdate, MAX_VOTERS, Quorum};
+use super::node_state::NodeState;
+use super::quorum::{Leader, LeaderUpdate, Quorum};
 use crate::facts::Vote;
 use crate::timeline::changes::{Change, ElectionRound};
 
@@ -144,7 +144,8 @@ impl Quorums {
     /// Whether a voter of a known quorum may still be starting: one has not been seen yet, or the voters are unknown.
     pub fn awaits_voter(&self, cluster: Name) -> bool {
         self.get(cluster).is_some_and(|quorum| {
-            quorum.voters.is_empty() || quorum.voters.iter().any(|voter| self.node(cluster, *voter).is_none())
+            let (voters, _) = quorum.voters();
+            voters.is_empty() || voters.iter().any(|voter| self.node(cluster, *voter).is_none())
         })
     }
 
@@ -157,7 +158,7 @@ impl Quorums {
             return QuorumRole::Replica;
         };
         let node_state = self.node(cluster, node);
-        let has_leader = quorum.leaderless.is_none();
+        let has_leader = quorum.leaderless().is_none();
 
         if let Some(leader) = quorum.leader().filter(|leader| leader.node == node) {
             if has_leader {
@@ -184,7 +185,7 @@ impl Quorums {
         let previous = quorum.leader().map(|previous| previous.node);
         let is_new = previous.is_some()
             || quorum
-                .leaderless
+                .leaderless()
                 .is_some_and(|period| period.last_epoch >= leader.epoch);
         if quorum.record_leader(leader) != LeaderUpdate::New {
             return None;
@@ -192,9 +193,7 @@ impl Quorums {
         quorum.record_elector(leader.node);
 
         let winner = self.node_mut(cluster, leader.node, at);
-        winner.is_candidate = false;
-        winner.attempts = None;
-        winner.raise_epoch(leader.epoch);
+        winner.record_election(leader.epoch);
 
         let before = previous.filter(|previous| *previous != leader.node);
         Some(Change::LeaderElected {
@@ -209,12 +208,7 @@ impl Quorums {
     pub(crate) fn record_resignation(&mut self, cluster: Name, resignation: Resignation, at: PduRef) -> Option<Change> {
         let Resignation { node, epoch, .. } = resignation;
         let former_leader = self.record_message(cluster, node, at);
-        former_leader.raise_epoch(epoch);
-        if resignation.is_announced {
-            former_leader.ended_epoch = epoch;
-        } else {
-            former_leader.stepped_down_epoch = epoch;
-        }
+        former_leader.record_resignation(epoch, resignation.is_announced);
 
         let quorum = self.get_or_insert(cluster);
         if quorum
@@ -230,12 +224,7 @@ impl Quorums {
     /// Records a Vote request, and returns the change.
     pub(crate) fn record_vote_request(&mut self, cluster: Name, vote: Vote, request: PduRef) -> Change {
         let candidate = self.record_message(cluster, vote.candidate, request);
-        candidate.log_end_offset = Some(vote.last_offset);
-        candidate.is_candidate = true;
-        candidate.raise_epoch(vote.epoch);
-        if !vote.pre_vote {
-            candidate.candidacy = Some((vote.epoch, request.pdu));
-        }
+        candidate.record_vote_request(vote, request.pdu);
 
         let quorum = self.get_or_insert(cluster);
         quorum.longest_log = quorum.longest_log.max(Some(vote.last_offset));
@@ -248,16 +237,11 @@ impl Quorums {
         Change::VoteRequested(ElectionRound::from(vote))
     }
 
+    /// Records a granted vote, if its candidate is known.
     pub(crate) fn record_vote_granted(&mut self, cluster: Name, vote: Vote) {
-        let Some(candidate) = self.nodes.get_mut(&(cluster, vote.candidate)) else {
-            return;
-        };
-        candidate.rejected_votes = None;
-        candidate.granted_votes = GrantedVotes {
-            epoch: vote.epoch,
-            pre_vote: vote.pre_vote,
-            count: candidate.votes(vote.epoch, vote.pre_vote).saturating_add(1),
-        };
+        if let Some(candidate) = self.nodes.get_mut(&(cluster, vote.candidate)) {
+            candidate.record_vote_granted(vote);
+        }
     }
 
     /// Records a rejected vote. `follows_other_leader` is true if the voter names a leader other than the candidate.
@@ -269,28 +253,8 @@ impl Quorums {
         time: Timestamp,
         follows_other_leader: bool,
     ) {
-        let Some(candidate) = self.nodes.get_mut(&(cluster, vote.candidate)) else {
-            return;
-        };
-        if let Some(voter) = vote.voter {
-            candidate.denied_votes.retain(|denied| denied.voter != voter);
-            candidate.denied_votes.push(DeniedVote {
-                voter,
-                epoch: vote.epoch,
-                pre_vote: vote.pre_vote,
-            });
-            if candidate.denied_votes.len() > MAX_VOTERS {
-                candidate.denied_votes.remove(0);
-            }
-        }
-
-        if follows_other_leader {
-            let rejected = candidate.rejected_votes.get_or_insert(RejectedVotes {
-                since: request,
-                began: time,
-                count: 0,
-            });
-            rejected.count = rejected.count.saturating_add(1);
+        if let Some(candidate) = self.nodes.get_mut(&(cluster, vote.candidate)) {
+            candidate.record_vote_rejected(vote, request, time, follows_other_leader);
         }
     }
 
@@ -305,33 +269,10 @@ impl Quorums {
     ) -> Option<Change> {
         let quorum = self.get_or_insert(cluster);
         quorum.longest_log = quorum.longest_log.max(Some(offset));
-        let high_watermark = quorum.high_watermark;
+        let high_watermark = quorum.high_watermark();
         let replica = self.record_message(cluster, node, request);
         let is_first = replica.log_end_offset.is_none();
-        replica.is_candidate = false;
-        replica.log_end_offset = Some(offset);
-        replica.raise_epoch(epoch);
-
-        let mut progress = NodeProgress {
-            offset,
-            since: request.pdu,
-            last: request.pdu,
-            last_at: request.time,
-            behind: None,
-            responses: 0,
-            high_watermark,
-        };
-        if let Some(previous) = replica.progress.filter(|previous| previous.offset == offset) {
-            progress.since = previous.since;
-            progress.behind = previous.behind;
-            progress.responses = previous.responses;
-        }
-        let is_behind = high_watermark.is_some_and(|high_watermark| high_watermark > offset);
-        if is_behind && progress.behind.is_none() {
-            progress.behind = Some((request.pdu, request.time));
-            progress.responses = 0;
-        }
-        replica.progress = Some(progress);
+        replica.record_fetch_request(offset, epoch, high_watermark, request);
 
         if is_first {
             Some(Change::FetchStarted { node, offset })
