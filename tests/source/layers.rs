@@ -12,7 +12,10 @@ use super::imports::{Import, ModulePath, imports_of_crate, imports_of_files};
 /// The crates with several layers, and those layers from the lowest. All other modules of a crate are at the place of `*`.
 const LAYERS: [(&str, &[&str]); 3] = [
     ("kraft-protocol", &["util", "bytes", "views", "schema", "decode", "*"]),
-    ("kraft-state", &["thresholds", "facts", "*"]),
+    (
+        "kraft-state",
+        &["thresholds", "facts", "model", "state", "query", "update"],
+    ),
     ("kraft-diagnosis", &["*", "checks"]),
 ];
 

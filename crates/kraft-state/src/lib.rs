@@ -1,18 +1,26 @@
 //! The state of clusters, brokers, clients and connections: everything from earlier messages that the checks need.
 //!
-//! [`State`] has one part for each subject. The folder of a part has its data and the code that updates it, which
-//! `update` calls for each message. [`pdu`] has the steps before and after that.
+//! The crate has layers, each of which uses only those before it:
+//!
+//! | layer | contents |
+//! | --- | --- |
+//! | [`thresholds`] | the durations and counts that checks and updates compare with |
+//! | [`facts`] | what is read from one message |
+//! | `model` | the data of each subject, and its own methods |
+//! | `state` | [`State`], which has one part for each subject, and [`Transition`] |
+//! | `query` | the questions that take `&State` |
+//! | `update` | the changes that take `&mut State`. [`pdu`] has the steps before and after a message is applied |
 //!
 //! The first pass fills the state, PDU by PDU. The data for the checks is kept in bounded maps, and does not grow with
 //! the number of messages. Only the data that later passes show again does grow: a few bytes for each PDU, and each
-//! connection. A caller that makes no later passes can evict that data (see `eviction`).
+//! connection. A caller that makes no later passes can evict that data (see `update::eviction`).
 //!
-//! The state is built on `kraft-net`, and on two modules that do not know it: [`thresholds`] and [`facts`]. This crate records what
-//! has happened. Whether that is a problem, and how to say it, is up to `kraft-diagnosis`.
+//! The state is built on `kraft-net`. This crate records what has happened. Whether that is a problem, and how to say it,
+//! is up to `kraft-diagnosis`.
 //!
 //! # Invariants
 //!
-//! - **A connection has one role.** Only `update_role` decides who is a node. The APIs that a client uses take
+//! - **A connection has one role.** Only `update::role` decides who is a node. The APIs that a client uses take
 //!   precedence over its client id.
 //! - **A node belongs to its cluster.** A [`NodeId`] is a `node.id` with a [`ClusterKey`]. The key is given when the node is
 //!   first seen and never changes, so a node is the same whether or not a second cluster appears later.
@@ -23,79 +31,72 @@
 
 #![forbid(unsafe_code)]
 
-mod capture;
-mod client;
-mod cluster;
-mod connection;
-mod endpoint;
-mod evicted;
 pub mod facts;
-mod group;
-mod ids;
-mod latency;
-mod occurrences;
-mod partition;
+mod model;
 mod query;
 mod state;
 pub mod thresholds;
-mod timeline;
 mod update;
 
-pub use capture::coverage::{
+pub use model::capture::coverage::{
     ByteAccount, Coverage, Frontend, Reassembly, UnreadBytes, UnreadExample, UnreadReason, count_with_example,
 };
-pub use client::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName, is_like_broker};
-pub use client::{Client, Membership};
-pub use cluster::activity::ClusterActivity;
-pub use cluster::broker::{
+pub use model::client::encrypted::{
+    BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName, is_like_broker,
+};
+pub use model::client::{Client, Membership};
+pub use model::cluster::activity::ClusterActivity;
+pub use model::cluster::broker::{
     AcceptedRegistration, Broker, BrokerStatus, LastHeartbeat, PlannedRestart, RegistrationAttempt, Unfencing,
 };
-pub use cluster::heartbeat::SessionEnd;
-pub use cluster::life_cycle::LifeCycleSteps;
-pub use cluster::node_state::{Attempts, ControllerRegistrations, NodeState, SnapshotFetch};
-pub use cluster::process::{BrokerProcess, MAX_BROKERS, MAX_PROCESSES, Stage};
-pub use cluster::quorum::{Leader, LeaderUpdate, LeaderlessPeriod, Quorum};
-pub use cluster::quorum_node::QuorumNode;
-pub use cluster::quorums::{QuorumRole, Quorums, Resignation};
-pub use cluster::{Cluster, DEFAULT_SESSION_TIMEOUT};
-pub use connection::copies::{CopyStatus, OriginalsOnly};
-pub use connection::fetch::is_fetch_api;
-pub use connection::parties::{ClientRole, Requester};
-pub use connection::session::{SaslTurn, Session};
-pub use connection::transport::Closing;
-pub use connection::usage::{is_regular_api, is_workload_api};
-pub use connection::validation::LastViolation;
-pub use connection::{Connection, PendingRequest, RequestedPartitions};
-pub use endpoint::advertised::AdvertisedBroker;
-pub use endpoint::hosts::{HostFacts, HostSet};
-pub use endpoint::lookups::LookupSeries;
-pub use endpoint::server::{AcceptedCluster, Server, ServerKind, is_ipv6};
-pub use endpoint::survey::{ClientAndServer, FailedHandshakes, SurveyedSegment};
-pub use group::consumer_group::{Assignment, ConsumerGroup};
-pub use group::group_state::{GroupDescription, GroupState};
-pub use group::history::LagValue;
-pub use group::members::GroupMember;
-pub use group::progress::{BackwardCommits, CommitTrend, CommittedOffset, GroupProgress, Restarts, Standstill};
-pub use group::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
-pub use ids::{ClusterKey, NodeId, ProcessId, QuorumNodeId};
-pub use latency::breakdown::{
+pub use model::cluster::heartbeat::SessionEnd;
+pub use model::cluster::life_cycle::LifeCycleSteps;
+pub use model::cluster::node_state::{Attempts, ControllerRegistrations, NodeState, SnapshotFetch};
+pub use model::cluster::process::{BrokerProcess, MAX_BROKERS, MAX_PROCESSES, Stage};
+pub use model::cluster::quorum::{Leader, LeaderUpdate, LeaderlessPeriod, Quorum};
+pub use model::cluster::quorum_node::QuorumNode;
+pub use model::cluster::quorums::{QuorumRole, Quorums, Resignation};
+pub use model::cluster::{Cluster, DEFAULT_SESSION_TIMEOUT};
+pub use model::connection::copies::{CopyStatus, OriginalsOnly};
+pub use model::connection::fetch::is_fetch_api;
+pub use model::connection::parties::{ClientRole, Requester};
+pub use model::connection::session::{SaslTurn, Session};
+pub use model::connection::transport::Closing;
+pub use model::connection::usage::{is_regular_api, is_workload_api};
+pub use model::connection::validation::LastViolation;
+pub use model::connection::{Connection, PendingRequest, RequestedPartitions};
+pub use model::endpoint::advertised::AdvertisedBroker;
+pub use model::endpoint::hosts::{HostFacts, HostSet};
+pub use model::endpoint::lookups::LookupSeries;
+pub use model::endpoint::server::{AcceptedCluster, Server, ServerKind, is_ipv6};
+pub use model::endpoint::survey::{ClientAndServer, FailedHandshakes, SurveyedSegment};
+pub use model::group::consumer_group::{Assignment, ConsumerGroup};
+pub use model::group::group_state::{GroupDescription, GroupState};
+pub use model::group::history::LagValue;
+pub use model::group::members::GroupMember;
+pub use model::group::progress::{BackwardCommits, CommitTrend, CommittedOffset, GroupProgress, Restarts, Standstill};
+pub use model::group::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
+pub use model::ids::{ClusterKey, NodeId, ProcessId, QuorumNodeId};
+pub use model::latency::breakdown::{
     BreakdownKey, ConnectionRole, EncryptedBreakdown, LatencyBreakdown, PacketLoss, Phase, PhaseTimes, RequestStats,
     SlowRequests, TimedResponses,
 };
-pub use latency::patterns::{ClientPatterns, CommitPattern, ProducePattern};
-pub use latency::tracker::Timing;
-pub use latency::windows::ClientSums;
-pub use occurrences::{ClientOccurrences, Occurrences, RepeatedOffset};
-pub use partition::appends::RequestAppends;
-pub use partition::consumed::{ConsumedPartition, LastFetch, RecordDefect};
-pub use partition::lag_trend::{LagSample, LagTrend};
-pub use partition::produced::ProducedPartition;
-pub use partition::producer_account::{Duplicates, ProducerAccount};
-pub use partition::reader_account::{ReaderAccount, ReaderChange, ReaderId, ReaderKey, Rewind};
-pub use partition::rejections::LostRecords;
-pub use partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange, ShrunkIsr};
-pub use partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
-pub use partition::truncation::{Logs, Truncation};
+pub use model::latency::patterns::{ClientPatterns, CommitPattern, ProducePattern};
+pub use model::latency::tracker::Timing;
+pub use model::latency::windows::ClientSums;
+pub use model::occurrences::{ClientOccurrences, Occurrences, RepeatedOffset};
+pub use model::partition::appends::RequestAppends;
+pub use model::partition::consumed::{ConsumedPartition, LastFetch, RecordDefect};
+pub use model::partition::lag_trend::{LagSample, LagTrend};
+pub use model::partition::produced::ProducedPartition;
+pub use model::partition::producer_account::{Duplicates, ProducerAccount};
+pub use model::partition::reader_account::{ReaderAccount, ReaderChange, ReaderId, ReaderKey, Rewind};
+pub use model::partition::rejections::LostRecords;
+pub use model::partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange, ShrunkIsr};
+pub use model::partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
+pub use model::partition::truncation::{Logs, Truncation};
+pub use model::timeline::changes::{BrokerChange, Change, ChangeId, ElectionRound, GroupChange};
+pub use model::timeline::cluster_changes::{Author, MAX_CLUSTER_CHANGES, MAX_LISTED, RecordedChange};
 pub use query::capture::Senders;
 pub use query::consumer_lag::CurrentOffsets;
 pub use query::departed::ClientsAndGroups;
@@ -107,7 +108,5 @@ pub use query::unidentified::{
 };
 pub use query::waits::Awaited;
 pub use state::{State, Transition};
-pub use timeline::changes::{BrokerChange, Change, ChangeId, ElectionRound, GroupChange};
-pub use timeline::cluster_changes::{Author, MAX_CLUSTER_CHANGES, MAX_LISTED, RecordedChange};
 pub use update::group::SERVING_CODES;
 pub use update::{accounts as update_accounts, apply_identity, apply_message, latency as update_latency, pdu};

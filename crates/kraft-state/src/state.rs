@@ -2,22 +2,22 @@
 
 use kraft_protocol::util::{Name, NameTable, Timestamp};
 
-use crate::capture::CaptureState;
-use crate::client::Clients;
-use crate::cluster::ClusterState;
-use crate::cluster::life_cycle::LifeCycleSteps;
-use crate::connection::Connections;
-use crate::endpoint::EndpointState;
-use crate::evicted::Evicted;
 use crate::facts::{ChangeSubject, TopicPartition};
-use crate::group::Groups;
-use crate::ids::NodeId;
-use crate::latency::LatencyState;
-use crate::partition::PartitionState;
-use crate::partition::producer_account::Duplicates;
-use crate::partition::reader_account::{ReaderChange, ReaderKey};
-use crate::partition::replicas::PartitionChange;
-use crate::timeline::TimelineState;
+use crate::model::capture::CaptureState;
+use crate::model::client::Clients;
+use crate::model::cluster::ClusterState;
+use crate::model::cluster::life_cycle::LifeCycleSteps;
+use crate::model::connection::Connections;
+use crate::model::endpoint::EndpointState;
+use crate::model::evicted::Evicted;
+use crate::model::group::Groups;
+use crate::model::ids::NodeId;
+use crate::model::latency::LatencyState;
+use crate::model::partition::PartitionState;
+use crate::model::partition::producer_account::Duplicates;
+use crate::model::partition::reader_account::{ReaderChange, ReaderKey};
+use crate::model::partition::replicas::PartitionChange;
+use crate::model::timeline::TimelineState;
 
 /// The last known state of all clusters, brokers, clients and connections.
 #[derive(Debug, Default)]

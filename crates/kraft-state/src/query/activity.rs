@@ -5,9 +5,9 @@
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Endpoint, FrameRef};
 
-use crate::cluster::activity::ClusterActivity;
-use crate::connection::Connection;
-use crate::ids::ClusterKey;
+use crate::model::cluster::activity::ClusterActivity;
+use crate::model::connection::Connection;
+use crate::model::ids::ClusterKey;
 use crate::state::State;
 
 /// A connection, as far as it tells when its cluster has ended.

@@ -2,11 +2,11 @@
 
 use kraft_protocol::util::{Endpoint, Name, PduId, TimeDelta, Timestamp};
 
-use crate::cluster::DEFAULT_SESSION_TIMEOUT;
-use crate::cluster::broker::{Broker, BrokerStatus, LogReader};
-use crate::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
-use crate::cluster::process::BrokerProcess;
-use crate::ids::{ClusterKey, NodeId};
+use crate::model::cluster::DEFAULT_SESSION_TIMEOUT;
+use crate::model::cluster::broker::{Broker, BrokerStatus, LogReader};
+use crate::model::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
+use crate::model::cluster::process::BrokerProcess;
+use crate::model::ids::{ClusterKey, NodeId};
 use crate::state::State;
 
 impl State {

@@ -9,8 +9,8 @@ use std::net::SocketAddr;
 use kraft_net::ports::is_well_known_port;
 use kraft_net::{DecryptionFailure, DecryptionOutcome, Framer, SentPayload, Side, TcpStream, TlsSession};
 
-use crate::capture::coverage::{ByteAccount, ReadProgress, Reassembly, UnreadExample, UnreadReason};
-use crate::connection::Connection;
+use crate::model::capture::coverage::{ByteAccount, ReadProgress, Reassembly, UnreadExample, UnreadReason};
+use crate::model::connection::Connection;
 use crate::state::State;
 use crate::thresholds::{MAX_NORMAL_WAIT, TRANSIT};
 

@@ -5,9 +5,9 @@
 
 use kraft_protocol::util::{FrameRef, Name, PduId, TimeDelta, Timestamp};
 
-use crate::connection::Connection;
 use crate::facts::ClientKey;
-use crate::ids::ClusterKey;
+use crate::model::connection::Connection;
+use crate::model::ids::ClusterKey;
 use crate::state::State;
 use crate::thresholds::{MAX_NORMAL_WAIT, SAME_EVENT, STALE};
 
@@ -94,7 +94,7 @@ impl State {
 
     /// Whether too much of the time after `since` lies beyond the end of the capture of a host's connections to tell
     /// that it was silent. Captures never end at quite the same time, so a short rest does not matter.
-    pub(super) fn is_mostly_unobserved(&self, host: Name, since: Timestamp) -> bool {
+    fn is_mostly_unobserved(&self, host: Name, since: Timestamp) -> bool {
         let Some(&end) = self.capture.unobserved.hosts.get(&host) else {
             return false;
         };

@@ -3,10 +3,10 @@
 use foldhash::HashSet;
 use kraft_protocol::util::{ConnectionId, Endpoint, Name, PduRef};
 
-use crate::connection::Connection;
-use crate::connection::parties::ClientRole;
 use crate::facts::{ClientKey, Library, node_id_in};
-use crate::ids::NodeId;
+use crate::model::connection::Connection;
+use crate::model::connection::parties::ClientRole;
+use crate::model::ids::NodeId;
 use crate::state::State;
 use crate::thresholds::LATE_RESPONSE;
 

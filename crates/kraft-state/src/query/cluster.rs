@@ -2,7 +2,7 @@
 //!
 //! The state of quorums is stored under the cluster id that their messages claim, or under a placeholder. All
 //! names of one cluster have the same [`ClusterKey`]. A message without an id belongs to the cluster of its server, or else
-//! to that of the [related hosts](crate::endpoint::hosts).
+//! to that of the [related hosts](crate::model::endpoint::hosts).
 
 use foldhash::HashSet;
 use kraft_protocol::schema::messages::{
@@ -10,10 +10,10 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{ConnectionId, Endpoint, Name, NameKind, NameOrigin, PduId};
 
-use crate::connection::parties::ClusterEvidence;
-use crate::endpoint::hosts::HostSet;
 use crate::facts::{Facts, raft_node_id};
-use crate::ids::{ClusterKey, NodeId};
+use crate::model::connection::parties::ClusterEvidence;
+use crate::model::endpoint::hosts::HostSet;
+use crate::model::ids::{ClusterKey, NodeId};
 use crate::state::State;
 
 /// The keys of clusters.
@@ -64,7 +64,7 @@ impl State {
     }
 
     /// A host that is related to the nodes of a cluster. Returns `None` for the [unknown cluster](State::unknown_cluster).
-    pub(crate) fn host_in(&self, cluster: ClusterKey) -> Option<Name> {
+    pub(super) fn host_in(&self, cluster: ClusterKey) -> Option<Name> {
         if cluster.is_host() {
             return Some(cluster.0);
         }

@@ -2,7 +2,7 @@
 
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId};
 
-use crate::connection::Connection;
+use crate::model::connection::Connection;
 use crate::state::State;
 
 impl State {

@@ -6,9 +6,9 @@ use foldhash::HashMap;
 use kraft_protocol::util::{ConnectionId, Name, Timestamp};
 
 use crate::facts::{ClientKey, TopicPartition};
-use crate::group::consumer_group::ConsumerGroup;
-use crate::group::members::GroupMember;
-use crate::group::progress::{GroupProgress, consumer_lag};
+use crate::model::group::consumer_group::ConsumerGroup;
+use crate::model::group::members::GroupMember;
+use crate::model::group::progress::{GroupProgress, consumer_lag};
 use crate::state::State;
 use crate::thresholds::{MONITORING_INTERVAL, STALE};
 

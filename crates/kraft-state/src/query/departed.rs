@@ -5,12 +5,12 @@ use std::hash::Hash;
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Name, Timestamp};
 
-use crate::connection::parties::ClientRole;
-use crate::evicted::EvictedGroup;
 use crate::facts::ClientKey;
-use crate::group::consumer_group::ConsumerGroup;
-use crate::group::group_state::GroupState;
-use crate::group::progress::GroupProgress;
+use crate::model::connection::parties::ClientRole;
+use crate::model::evicted::EvictedGroup;
+use crate::model::group::consumer_group::ConsumerGroup;
+use crate::model::group::group_state::GroupState;
+use crate::model::group::progress::GroupProgress;
 use crate::state::State;
 use crate::thresholds::WINDOW;
 

@@ -6,10 +6,10 @@ use kraft_net::TlsSession;
 use kraft_net::ports::{is_common_broker_port, is_variant_of, resembles_default_port};
 use kraft_protocol::util::{Endpoint, Name, NameKind, is_loopback};
 
-use crate::connection::Connection;
-use crate::endpoint::advertised::{AdvertisedBroker, AdvertisedListeners};
-use crate::endpoint::server::ServerKind;
-use crate::endpoint::survey::ClientAndServer;
+use crate::model::connection::Connection;
+use crate::model::endpoint::advertised::{AdvertisedBroker, AdvertisedListeners};
+use crate::model::endpoint::server::ServerKind;
+use crate::model::endpoint::survey::ClientAndServer;
 use crate::state::State;
 
 impl State {

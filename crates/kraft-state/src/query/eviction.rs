@@ -2,12 +2,12 @@
 
 use kraft_protocol::util::PduId;
 
-use crate::cluster::broker::Broker;
+use crate::model::cluster::broker::Broker;
 use crate::state::State;
 
 impl State {
     /// The number of evicted entries of each kind, with the name of the kind in the report.
-    /// [`Coverage`] counts the evictions that lose messages.
+    /// [`Coverage`](crate::Coverage) counts the evictions that lose messages.
     pub fn evictions(&self) -> [(&'static str, u64); 8] {
         let fetch_offsets: u64 = self
             .connections()

@@ -3,12 +3,12 @@
 use foldhash::HashMap;
 use kraft_protocol::util::{ConnectionId, Direction, Name};
 
-use crate::connection::Connection;
 use crate::facts::group::REBALANCE_IN_PROGRESS;
 use crate::facts::{ClientKey, MemberId, TopicPartition};
-use crate::group::consumer_group::{ConsumerGroup, Coordinator};
-use crate::group::members::GroupMember;
-use crate::group::progress::GroupProgress;
+use crate::model::connection::Connection;
+use crate::model::group::consumer_group::{ConsumerGroup, Coordinator};
+use crate::model::group::members::GroupMember;
+use crate::model::group::progress::GroupProgress;
 use crate::state::State;
 use crate::thresholds::STALE;
 

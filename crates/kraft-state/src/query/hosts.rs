@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use kraft_protocol::util::{Endpoint, Name, is_loopback};
 
-use crate::endpoint::hosts::{HostFacts, HostSet};
+use crate::model::endpoint::hosts::{HostFacts, HostSet};
 use crate::state::State;
 
 impl State {
@@ -35,7 +35,7 @@ impl State {
 
     /// Whether a host may be involved in the readable Kafka traffic. A loopback address may belong to the same machine
     /// as any other address, so requests on localhost count for every host, and vice versa.
-    pub(crate) fn may_have_requests(&self, address: IpAddr) -> bool {
+    pub(super) fn may_have_requests(&self, address: IpAddr) -> bool {
         if address.is_loopback() {
             return self.capture.coverage.has_requests;
         }

@@ -3,9 +3,9 @@
 use kraft_protocol::util::{Endpoint, Name, NameKind, Timestamp};
 
 use crate::facts::{ClientKey, Facts, TopicPartition};
-use crate::partition::lifetimes::DeletedTopic;
-use crate::partition::rejections::{LostRecords, Rejections};
-use crate::partition::replicas::{IsrReport, IsrSource};
+use crate::model::partition::lifetimes::DeletedTopic;
+use crate::model::partition::rejections::{LostRecords, Rejections};
+use crate::model::partition::replicas::{IsrReport, IsrSource};
 use crate::state::State;
 
 impl State {

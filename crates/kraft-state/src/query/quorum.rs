@@ -2,10 +2,10 @@
 
 use kraft_protocol::util::{Name, Timestamp};
 
-use crate::cluster::log::MetadataLog;
-use crate::cluster::quorum::{Leader, Quorum};
 use crate::facts::{Facts, LogEntry};
-use crate::ids::ClusterKey;
+use crate::model::cluster::log::MetadataLog;
+use crate::model::cluster::quorum::{Leader, Quorum};
+use crate::model::ids::ClusterKey;
 use crate::state::State;
 
 impl State {

@@ -4,18 +4,18 @@ use kraft_protocol::schema::error_codes;
 use kraft_protocol::util::{ConnectionId, Name, NameKind, Timestamp};
 use smallvec::SmallVec;
 
-use crate::cluster::log_fetch::LogFetch;
-use crate::cluster::node_state::{NodeProgress, NodeState};
-use crate::cluster::quorum::{Leader, LeaderlessPeriod};
-use crate::cluster::quorum_node::QuorumNode;
-use crate::cluster::quorums::Resignation;
-use crate::connection::parties::Requester;
 use crate::facts::{Facts, LeaderAndEpoch, QuorumContent, QuorumMessage, Vote};
+use crate::model::cluster::log_fetch::LogFetch;
+use crate::model::cluster::node_state::{NodeProgress, NodeState};
+use crate::model::cluster::quorum::{Leader, LeaderlessPeriod};
+use crate::model::cluster::quorum_node::QuorumNode;
+use crate::model::cluster::quorums::Resignation;
+use crate::model::connection::parties::Requester;
 use crate::state::State;
 use crate::thresholds::{LONG_FETCH_PAUSE, MAX_ELECTION_TIME, MAX_ELECTION_TIME_WITHOUT_MAJORITY, MAX_FETCH_INTERVAL};
 
 /// Kafka's error for a node that is not the leader.
-pub(crate) const NOT_LEADER: i64 = error_codes::code("NOT_LEADER_OR_FOLLOWER");
+const NOT_LEADER: i64 = error_codes::code("NOT_LEADER_OR_FOLLOWER");
 
 /// A controller that needs this many attempts to register is reported.
 pub const MANY_REGISTRATION_ATTEMPTS: u32 = 4;
@@ -56,7 +56,7 @@ pub fn resigned_leader(facts: &Facts, message: &QuorumMessage, state: &State) ->
 }
 
 /// Whether a message shows that there is no leader: a node requests votes, knows no leader, or has resigned.
-pub(crate) fn shows_no_leader(facts: &Facts, message: &QuorumMessage, state: &State) -> bool {
+fn shows_no_leader(facts: &Facts, message: &QuorumMessage, state: &State) -> bool {
     let knows_no_leader = message.leader.is_some_and(|leader| leader.node.is_none());
     matches!(message.content, QuorumContent::VoteRequest(_))
         || knows_no_leader

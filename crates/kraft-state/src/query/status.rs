@@ -6,13 +6,13 @@
 use foldhash::HashSet;
 use kraft_protocol::util::{Name, PduId, Timestamp};
 
-use crate::cluster::broker::{Broker, BrokerStatus};
-use crate::cluster::heartbeat::SessionEnd;
-use crate::cluster::node_state::NodeState;
-use crate::cluster::process::{BrokerProcess, Stage};
-use crate::cluster::quorum_node::QuorumNodeStatus;
-use crate::cluster::quorums::QuorumRole;
-use crate::ids::{ClusterKey, NodeId, ProcessId, QuorumNodeId};
+use crate::model::cluster::broker::{Broker, BrokerStatus};
+use crate::model::cluster::heartbeat::SessionEnd;
+use crate::model::cluster::node_state::NodeState;
+use crate::model::cluster::process::{BrokerProcess, Stage};
+use crate::model::cluster::quorum_node::QuorumNodeStatus;
+use crate::model::cluster::quorums::QuorumRole;
+use crate::model::ids::{ClusterKey, NodeId, ProcessId, QuorumNodeId};
 use crate::state::State;
 use crate::thresholds::{MAX_DISCOVERY_TIME, MISSED_RESPONSE, STALE};
 
@@ -187,8 +187,8 @@ mod tests {
     use kraft_protocol::util::{Endpoint, NameKind, PduRef, TimeDelta};
 
     use super::*;
-    use crate::cluster::broker;
-    use crate::cluster::heartbeat::{Heartbeat, HeartbeatHistory};
+    use crate::model::cluster::broker;
+    use crate::model::cluster::heartbeat::{Heartbeat, HeartbeatHistory};
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_secs(second)

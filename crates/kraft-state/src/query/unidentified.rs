@@ -1,4 +1,4 @@
-//! Which servers of the [survey](super::survey) may be Kafka's, given the rest of the capture.
+//! Which servers of the [survey](crate::model::endpoint::survey) may be Kafka's, given the rest of the capture.
 
 use std::cmp::Reverse;
 use std::net::{IpAddr, SocketAddr};
@@ -7,11 +7,11 @@ use foldhash::HashSet;
 use kraft_net::ports::{ASSUMED_PORTS, is_well_known_port};
 use kraft_protocol::util::{Endpoint, Name};
 
-use crate::client::encrypted::is_like_broker;
-use crate::connection::parties::ClientRole;
-use crate::endpoint::hosts::HostSet;
-use crate::endpoint::lookups::first_label;
-use crate::endpoint::survey::{ClientAndServer, TlsServer};
+use crate::model::client::encrypted::is_like_broker;
+use crate::model::connection::parties::ClientRole;
+use crate::model::endpoint::hosts::HostSet;
+use crate::model::endpoint::lookups::first_label;
+use crate::model::endpoint::survey::{ClientAndServer, TlsServer};
 use crate::state::State;
 
 /// The reason why the TLS of a server may carry Kafka.

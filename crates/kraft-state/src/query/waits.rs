@@ -5,8 +5,8 @@
 use kraft_net::Framer;
 use kraft_protocol::util::{Endpoint, Timestamp};
 
-use crate::connection::Connection;
 use crate::facts::ClientKey;
+use crate::model::connection::Connection;
 use crate::state::State;
 use crate::thresholds::{MIN_OUTAGE_TIME, STALE};
 

@@ -5,9 +5,9 @@ use kraft_protocol::util::PduId;
 
 use super::acknowledged;
 use crate::facts::{ClientKey, Facts, FetchedPartition, PartitionEntry, TopicPartition};
-use crate::partition::producer_account::{BatchResult, Duplicates, ProducerAccount};
-use crate::partition::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
-use crate::partition::rejections::{BatchOutline, Rejections};
+use crate::model::partition::producer_account::{BatchResult, Duplicates, ProducerAccount};
+use crate::model::partition::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
+use crate::model::partition::rejections::{BatchOutline, Rejections};
 use crate::state::{State, Transition};
 use crate::thresholds::LATE_RESPONSE;
 

@@ -6,14 +6,14 @@
 use kraft_protocol::util::Endpoint;
 
 use crate::facts::{Facts, TopicPartition};
-use crate::partition::acknowledged::AcknowledgedOffsets;
-use crate::partition::produced::LastAppend;
-use crate::partition::truncation::{Logs, Truncation};
+use crate::model::partition::acknowledged::AcknowledgedOffsets;
+use crate::model::partition::produced::LastAppend;
+use crate::model::partition::truncation::{Logs, Truncation};
 use crate::state::State;
 use crate::thresholds::{LONG_AGO, WINDOW};
 
 /// The offsets of a partition, if a Produce `request` goes to another server than that of the last append.
-pub(crate) fn at_other_server(
+pub(super) fn at_other_server(
     target: TopicPartition,
     request: &Facts,
     state: &State,
@@ -29,7 +29,7 @@ pub(crate) fn at_other_server(
 }
 
 /// Records an append at `offset`, and a truncation if another broker had got that far `before` the records were sent.
-pub(crate) fn on_append(
+pub(super) fn on_append(
     target: TopicPartition,
     offset: i64,
     before: Option<AcknowledgedOffsets>,

@@ -8,20 +8,20 @@ use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, PduRef
 use kraft_protocol::views::{AnyMessage, BrokerRegistrationRequest, BrokerRegistrationResponse, View};
 
 use super::quorum::record_supported_level;
-use crate::cluster::broker::{
+use crate::facts::{Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, offline_directories};
+use crate::model::cluster::broker::{
     AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, RegistrationAttempt,
 };
-use crate::cluster::heartbeat::{Heartbeat, HeartbeatHistory, SessionTimeoutBounds};
-use crate::cluster::life_cycle::{BrokerEvent, LifeCycleSteps};
-use crate::cluster::listeners::Listener;
-use crate::cluster::process::{BrokerProcess, Stage, is_final_error};
-use crate::connection::parties::Requester;
-use crate::facts::{Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, offline_directories};
-use crate::ids::{NodeId, ProcessId};
-use crate::occurrences::Occurrences;
+use crate::model::cluster::heartbeat::{Heartbeat, HeartbeatHistory, SessionTimeoutBounds};
+use crate::model::cluster::life_cycle::{BrokerEvent, LifeCycleSteps};
+use crate::model::cluster::listeners::Listener;
+use crate::model::cluster::process::{BrokerProcess, Stage, is_final_error};
+use crate::model::connection::parties::Requester;
+use crate::model::ids::{NodeId, ProcessId};
+use crate::model::occurrences::Occurrences;
+use crate::model::timeline::changes::{BrokerChange, Change};
 use crate::state::{State, Transition};
 use crate::thresholds::HEARTBEAT_JITTER;
-use crate::timeline::changes::{BrokerChange, Change};
 
 const NONE: i64 = code("NONE");
 const NOT_CONTROLLER: i64 = code("NOT_CONTROLLER");
@@ -32,7 +32,7 @@ const DUPLICATE_BROKER_REGISTRATION: i64 = code("DUPLICATE_BROKER_REGISTRATION")
 const MAX_EPOCH_IN_NEW_CLUSTER: i64 = 50;
 
 /// Applies a BrokerRegistration request. `registration` is `None` if too little of the request was captured.
-pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Registration>, state: &mut State) {
+pub(super) fn on_registration_request(facts: &Facts, registration: Option<&Registration>, state: &mut State) {
     let broker_id = match registration {
         Some(registration) => {
             state.connection_mut(facts.connection).session.cluster = Some(registration.cluster);
@@ -133,7 +133,7 @@ fn set_requester(facts: &Facts, node: NodeId, process: ProcessId, state: &mut St
 }
 
 /// Applies a BrokerRegistration response.
-pub(crate) fn on_registration_response(facts: &Facts, response: BrokerRegistrationResponse, state: &mut State) {
+pub(super) fn on_registration_response(facts: &Facts, response: BrokerRegistrationResponse, state: &mut State) {
     let Some(request) = facts.request else { return };
     if state.capture.pdus.named_broker(request).is_none() {
         return;
@@ -284,7 +284,7 @@ fn infer_session_timeout(facts: &Facts, registration: &Registration, state: &mut
 }
 
 /// Applies a BrokerHeartbeat request.
-pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, state: &mut State) {
+pub(super) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, state: &mut State) {
     let cluster = request.cluster;
     let id = request.broker;
     let node = state.node_in(cluster, id);
@@ -375,7 +375,7 @@ impl State {
     }
 
     /// Applies an event to a broker, and records the steps that it has taken.
-    pub(crate) fn apply_broker_event(&mut self, node: NodeId, event: BrokerEvent, at: PduRef) {
+    pub(super) fn apply_broker_event(&mut self, node: NodeId, event: BrokerEvent, at: PduRef) {
         let brokers = &mut self.cluster.brokers;
         let broker = brokers.all.entry(node);
         let was_running = broker.seen.is_some() && !broker.is_starting && broker.shutdown_at.is_none();
@@ -444,7 +444,7 @@ fn evenly_late_heartbeats(
 }
 
 /// Applies a BrokerHeartbeat response, which says whether the broker is fenced and whether it may shut down.
-pub(crate) fn on_heartbeat_response(facts: &Facts, response: &HeartbeatResponse, state: &mut State) {
+pub(super) fn on_heartbeat_response(facts: &Facts, response: &HeartbeatResponse, state: &mut State) {
     let RequestInfo::Heartbeat(request) = facts.request_info else {
         return;
     };

@@ -3,7 +3,7 @@
 use kraft_net::Side;
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name};
 
-use crate::capture::unobserved::Unobserved;
+use crate::model::capture::unobserved::Unobserved;
 use crate::state::State;
 use crate::thresholds::STALE;
 

@@ -9,14 +9,14 @@ use kraft_protocol::util::{Endpoint, Name, NameKind, TimeDelta};
 use kraft_protocol::views::{FindCoordinatorResponse, MetadataResponse};
 
 use super::topic_names::record_topic_names;
-use crate::client::{BootstrapAttempts, RejectedForward, TransactionalProducer};
 use crate::facts::{BrokerAddress, BrokerList, Facts, IsrUpdate, RequestInfo, metadata};
-use crate::partition::replicas::{IsrReport, IsrSource};
-use crate::partition::topic::{PERSISTENT_ERRORS, UNKNOWN_TOPIC};
+use crate::model::client::{BootstrapAttempts, RejectedForward, TransactionalProducer};
+use crate::model::partition::replicas::{IsrReport, IsrSource};
+use crate::model::partition::topic::{PERSISTENT_ERRORS, UNKNOWN_TOPIC};
 use crate::state::State;
 
 /// Applies a request that looks up a topic, a group or a transactional id. Returns the data to keep for its response.
-pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo {
+pub(super) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo {
     let Some(name) = metadata::lookup_key(facts.message, &state.names) else {
         return RequestInfo::Other;
     };
@@ -36,7 +36,7 @@ pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo
 
 /// Records the names of the topic ids in a response, and that newly created topics are no longer missing.
 /// Does nothing for a message without topic ids.
-pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
+pub(super) fn record_topic_ids(facts: &Facts, state: &mut State) {
     record_topic_names(facts.message, facts.pdu_ref(), state);
 
     if facts.kind.id == CREATE_TOPICS_RESPONSE.id && !state.partitions.failing_topics.is_empty() {
@@ -50,7 +50,7 @@ pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
 }
 
 /// Applies a Metadata response: the addresses of the brokers, the cluster id, the ISRs, and the errors of topics.
-pub(crate) fn on_metadata_response(facts: &Facts, response: MetadataResponse, state: &mut State) {
+pub(super) fn on_metadata_response(facts: &Facts, response: MetadataResponse, state: &mut State) {
     let mut addresses = Vec::new();
     for broker in metadata::brokers(response) {
         addresses.extend(record_advertised(&broker, facts, state));
@@ -177,7 +177,7 @@ fn update_failing_topics(facts: &Facts, response: MetadataResponse, state: &mut 
 }
 
 /// Applies a FindCoordinator response.
-pub(crate) fn on_find_coordinator_response(facts: &Facts, response: FindCoordinatorResponse, state: &mut State) {
+pub(super) fn on_find_coordinator_response(facts: &Facts, response: FindCoordinatorResponse, state: &mut State) {
     let RequestInfo::Lookup(key) = facts.request_info else {
         return;
     };
@@ -202,7 +202,7 @@ pub(crate) fn on_find_coordinator_response(facts: &Facts, response: FindCoordina
 }
 
 /// Applies an InitProducerId response, which also ends any open transaction of the producer.
-pub(crate) fn on_init_producer_id_response(facts: &Facts, state: &mut State) {
+pub(super) fn on_init_producer_id_response(facts: &Facts, state: &mut State) {
     let client = state.clients.all.entry(facts.client);
     if facts.error_code() != Some(0) {
         client.bootstrap = None;
@@ -224,7 +224,7 @@ pub(crate) fn on_init_producer_id_response(facts: &Facts, state: &mut State) {
 }
 
 /// Applies the response to a request that a broker has forwarded. Of consecutive rejections, the first is kept.
-pub(crate) fn on_envelope_response(facts: &Facts, state: &mut State) {
+pub(super) fn on_envelope_response(facts: &Facts, state: &mut State) {
     const NOT_CONTROLLER: i64 = code("NOT_CONTROLLER");
     let broker = state.clients.all.entry(facts.client);
     match facts.request {

@@ -2,10 +2,10 @@
 
 use kraft_protocol::util::{Endpoint, FrameRef, Name, PduId};
 
-use crate::cluster::activity::ClusterActivity;
-use crate::endpoint::server::AcceptedCluster;
 use crate::facts::{Facts, HeartbeatRequest};
-use crate::ids::ClusterKey;
+use crate::model::cluster::activity::ClusterActivity;
+use crate::model::endpoint::server::AcceptedCluster;
+use crate::model::ids::ClusterKey;
 use crate::state::State;
 
 impl State {
@@ -22,7 +22,7 @@ impl State {
     /// Treats the sender of a connection's first heartbeat as part of a separate cluster if it may not belong to the
     /// server's cluster. That is the case if the server serves several clusters, or if the same broker id
     /// already has a live session with another broker epoch.
-    pub(crate) fn separate_namesake(&mut self, heartbeat: &HeartbeatRequest, server: Endpoint) {
+    pub(super) fn separate_namesake(&mut self, heartbeat: &HeartbeatRequest, server: Endpoint) {
         if self.cluster.keys.by_name.contains_key(&heartbeat.cluster) {
             return;
         }
@@ -43,7 +43,7 @@ impl State {
     }
 
     /// Records that a server has accepted the cluster id in the request of a node. `evidence` is a PDU of that exchange.
-    pub(crate) fn record_accepted_cluster(&mut self, id: Name, response: &Facts, evidence: PduId) {
+    pub(super) fn record_accepted_cluster(&mut self, id: Name, response: &Facts, evidence: PduId) {
         let server = self.endpoints.servers.all.entry(response.server);
         let previous = server.cluster.replace(AcceptedCluster {
             id,
@@ -59,7 +59,7 @@ impl State {
     }
 
     /// Records a cluster id that a server has given or accepted.
-    pub(crate) fn record_confirmed_cluster(&mut self, id: Name, server: Endpoint) {
+    pub(super) fn record_confirmed_cluster(&mut self, id: Name, server: Endpoint) {
         let key = self.key_for_id(id, server.host);
         self.cluster.keys.hosts.entry(key).or_insert(server.host);
         self.host_facts_mut(server.host).cluster = Some(key);

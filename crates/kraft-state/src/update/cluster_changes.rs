@@ -3,14 +3,14 @@
 use kraft_protocol::util::{FrameRef, PduRef};
 
 use crate::facts::{ChangeSubject, ChangeValue, ClusterChange, Facts, NO_LEADER};
-use crate::partition::replicas::PartitionChange;
+use crate::model::partition::replicas::PartitionChange;
+use crate::model::timeline::changes::Change;
+use crate::model::timeline::cluster_changes::Author;
 use crate::state::{State, Transition};
-use crate::timeline::changes::Change;
-use crate::timeline::cluster_changes::Author;
 
 impl State {
     /// Records a change that the newest PDU, a `response`, confirms. It may have taken effect before that response.
-    pub(crate) fn record_requested_change(&mut self, change: ClusterChange, response: &Facts) {
+    pub(super) fn record_requested_change(&mut self, change: ClusterChange, response: &Facts) {
         let requested = response
             .request
             .and_then(|request| self.capture.pdus.frame_ref(request));
@@ -18,7 +18,7 @@ impl State {
     }
 
     /// Records a change that the newest PDU shows without its author, as the metadata log does.
-    pub(crate) fn record_cluster_change(&mut self, change: ClusterChange, at: PduRef) {
+    pub(super) fn record_cluster_change(&mut self, change: ClusterChange, at: PduRef) {
         self.record_change(change, None, at, None);
     }
 
@@ -41,7 +41,7 @@ impl State {
     }
 
     /// Records the new replicas, leader and ISR of a partition, and hands the change to the checks.
-    pub(crate) fn record_partition_change(&mut self, change: PartitionChange, at: PduRef) {
+    pub(super) fn record_partition_change(&mut self, change: PartitionChange, at: PduRef) {
         let target = change.target;
         let update = &change.update;
         let leader = update.leader.map(|leader| match leader {

@@ -4,15 +4,15 @@ use kraft_protocol::schema::messages::METADATA_REQUEST;
 use kraft_protocol::util::{ConnectionId, Endpoint, Name, PduId, PduRef, is_loopback};
 use kraft_protocol::views::MetadataResponse;
 
-use crate::connection::parties::ClusterEvidence;
-use crate::endpoint::clusters::ClusterView;
 use crate::facts::{ClientKey, RequestInfo, metadata};
+use crate::model::connection::parties::ClusterEvidence;
+use crate::model::endpoint::clusters::ClusterView;
 use crate::query::capture::Senders;
 use crate::state::State;
 
 impl State {
     /// The facts about the cluster of a connection, for updating.
-    pub(crate) fn cluster_view_mut(&mut self, connection: ConnectionId) -> &mut ClusterView {
+    pub(super) fn cluster_view_mut(&mut self, connection: ConnectionId) -> &mut ClusterView {
         match self.connection(connection).parties.cluster() {
             Some(id) => self.endpoints.clusters.by_id.entry(id),
             None => &mut self.endpoints.clusters.unidentified,
@@ -78,7 +78,7 @@ impl State {
     }
 
     /// Forgets the cluster of an address at which a broker of another one has been accepted.
-    pub(crate) fn forget_former_cluster(&mut self, address: Endpoint, cluster: Name) {
+    pub(super) fn forget_former_cluster(&mut self, address: Endpoint, cluster: Name) {
         let former = self.endpoints.cluster_of_server(address);
         if former.is_none_or(|former| former == cluster) {
             return;

@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 use kraft_net::{DecryptionStatus, Side};
 use kraft_protocol::util::{ConnectionId, Endpoint};
 
-use crate::client::{Client, MAX_CONNECTIONS};
-use crate::connection::Connection;
-use crate::connection::usage::Activity;
 use crate::facts::ClientKey;
-use crate::latency::LatencyState;
+use crate::model::client::{Client, MAX_CONNECTIONS};
+use crate::model::connection::Connection;
+use crate::model::connection::usage::Activity;
+use crate::model::latency::LatencyState;
 use crate::state::State;
 
 impl State {
@@ -37,7 +37,7 @@ impl State {
     }
 
     /// Borrows a connection and the latency state at the same time. Panics if the connection was evicted.
-    pub(crate) fn connection_and_latency_mut(&mut self, id: ConnectionId) -> (&mut Connection, &mut LatencyState) {
+    pub(super) fn connection_and_latency_mut(&mut self, id: ConnectionId) -> (&mut Connection, &mut LatencyState) {
         let connection = self
             .connections
             .all
@@ -88,7 +88,7 @@ impl State {
 
     /// Adds a connection to the connection list of its client, which is identified by the host on `side` and the latest
     /// client id. Does nothing if it was already added, or if no request has shown yet whether the client has an id.
-    pub(crate) fn record_client_connection(&mut self, id: ConnectionId, side: Side) {
+    pub(super) fn record_client_connection(&mut self, id: ConnectionId, side: Side) {
         let connection = self.connection_mut(id);
         let Some(client_id) = connection.parties.client_ids.last() else {
             return;

@@ -3,12 +3,12 @@
 use kraft_protocol::util::Name;
 
 use crate::facts::TopicPartition;
-use crate::group::consumer_group::Coordinator;
+use crate::model::group::consumer_group::Coordinator;
 use crate::state::State;
 
 impl State {
     /// Records the broker that a FindCoordinator response names. Members may go there without getting NOT_COORDINATOR first.
-    pub(crate) fn record_named_coordinator(&mut self, group: Name, broker: i32) {
+    pub(super) fn record_named_coordinator(&mut self, group: Name, broker: i32) {
         let Some(Coordinator::At(server)) = self.groups.all.get(&group).map(|group| group.coordinator) else {
             return;
         };
@@ -19,7 +19,7 @@ impl State {
 
     /// Restores the commits of groups and topics whose name has turned out to exist in several clusters. Each commit
     /// goes to the group in the cluster of its coordinator.
-    pub(crate) fn restore_commits(&mut self) {
+    pub(super) fn restore_commits(&mut self) {
         let is_mixed = |name| self.names.namespaces().is_mixed(name);
         let newest_first = self.groups.coordinator_commits.0.iter().rev();
         let mixed = newest_first.filter(|((_, group, target), _)| is_mixed(*group) || is_mixed(target.topic));

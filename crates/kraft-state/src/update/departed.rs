@@ -5,9 +5,9 @@
 
 use foldhash::{HashMap, HashSet};
 
-use crate::evicted::EvictedGroup;
 use crate::facts::ClientKey;
-use crate::partition::reader_account::ReaderId;
+use crate::model::evicted::EvictedGroup;
+use crate::model::partition::reader_account::ReaderId;
 use crate::query::departed::ClientsAndGroups;
 use crate::state::State;
 

@@ -2,7 +2,7 @@
 
 use kraft_protocol::util::{ConnectionId, Endpoint, Name, Timestamp};
 
-use crate::endpoint::hosts::HostFacts;
+use crate::model::endpoint::hosts::HostFacts;
 use crate::state::State;
 
 impl State {
@@ -20,7 +20,7 @@ impl State {
     }
 
     /// Records that a server is a controller.
-    pub(crate) fn record_controller(&mut self, address: Endpoint, now: Timestamp) {
+    pub(super) fn record_controller(&mut self, address: Endpoint, now: Timestamp) {
         let servers = &mut self.endpoints.servers;
         if std::mem::replace(&mut servers.all.entry(address).is_controller, true) {
             return;
@@ -43,7 +43,7 @@ impl State {
     }
 
     /// Records that `host` has used this node id, in a Fetch request or in the id of its Raft client.
-    pub(crate) fn record_node_id(&mut self, host: Name, id: i32) {
+    pub(super) fn record_node_id(&mut self, host: Name, id: i32) {
         if let Some(known) = self.endpoints.servers.node_ids.get_mut(&host) {
             known.take_if(|known| *known != id);
         } else {

@@ -3,8 +3,8 @@
 use foldhash::HashSet;
 use kraft_protocol::util::{ConnectionId, PduId};
 
-use crate::latency::Timings;
-use crate::partition::lags::FetchLags;
+use crate::model::latency::Timings;
+use crate::model::partition::lags::FetchLags;
 use crate::state::State;
 
 /// The budget of in-flight requests that all connections share. In a capture without responses, every request stays in

@@ -9,18 +9,18 @@ use kraft_protocol::util::{BoundedMap, Name, NameKind};
 
 use super::group_history::{record_lag, record_state};
 use super::rebalance;
-use crate::client::Membership;
 use crate::facts::group::{
     CLASSIC_PROTOCOL, DUPLICATE_INSTANCE_ERRORS, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
 };
 use crate::facts::{
     DescribedGroup, Facts, GroupRequest, GroupResponse, LeavingMember, MemberAction, MemberId, PendingGroupRequest,
 };
-use crate::group::consumer_group::{Assignment, Coordinator};
-use crate::group::group_state::{GroupDescription, GroupState};
-use crate::group::members::GroupMember;
+use crate::model::client::Membership;
+use crate::model::group::consumer_group::{Assignment, Coordinator};
+use crate::model::group::group_state::{GroupDescription, GroupState};
+use crate::model::group::members::GroupMember;
+use crate::model::timeline::changes::{Change, GroupChange};
 use crate::state::State;
-use crate::timeline::changes::{Change, GroupChange};
 
 /// The error codes that show that the server is the group's coordinator, and with which a rebalance goes on.
 pub const SERVING_CODES: [i64; 4] = [
@@ -31,7 +31,7 @@ pub const SERVING_CODES: [i64; 4] = [
 ];
 
 /// Applies a request of a member. Returns the data to keep for its response.
-pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut State) -> PendingGroupRequest {
+pub(super) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut State) -> PendingGroupRequest {
     let pending = to_pending(facts, request, state);
     let member = state.member(pending.group, pending.member);
     let reconnects = member.is_some_and(|member| state.has_lost_coordinator(member));
@@ -216,7 +216,7 @@ fn static_member_id(leaving: &LeavingMember, group: Name, state: &State) -> Opti
 }
 
 /// Applies the coordinator's response to a member.
-pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut State) {
+pub(super) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut State) {
     let Some(request) = facts.request_info.group_request() else {
         return;
     };
@@ -365,7 +365,7 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
 }
 
 /// Applies the groups in a DescribeGroups or ConsumerGroupDescribe response, whoever has asked for them.
-pub(crate) fn on_descriptions(facts: &Facts, descriptions: Vec<DescribedGroup>, state: &mut State) {
+pub(super) fn on_descriptions(facts: &Facts, descriptions: Vec<DescribedGroup>, state: &mut State) {
     // An incomplete response may list only some of the members.
     if !facts.is_complete {
         return;

@@ -2,17 +2,17 @@
 
 use kraft_protocol::util::{Name, StateSummary, Timestamp};
 
-use crate::group::Groups;
-use crate::group::consumer_group::ConsumerGroup;
-use crate::group::group_state::GroupState;
-use crate::group::history::LagValue;
+use crate::model::group::Groups;
+use crate::model::group::consumer_group::ConsumerGroup;
+use crate::model::group::group_state::GroupState;
+use crate::model::group::history::LagValue;
 use crate::state::State;
 
-/// The number of groups for which a [`GroupHistory`] is kept.
+/// The number of groups for which a history is kept.
 const MAX_HISTORIES: usize = 1_000;
 
 /// Adds the state of a group to its history, after a message of a member.
-pub(crate) fn record_state(groups: &mut Groups, name: Name, now: Timestamp) {
+pub(super) fn record_state(groups: &mut Groups, name: Name, now: Timestamp) {
     let Some(group) = group_with_history(groups, name).filter(|group| !group.has_moved()) else {
         return;
     };
@@ -30,7 +30,7 @@ pub(crate) fn record_state(groups: &mut Groups, name: Name, now: Timestamp) {
 }
 
 /// Adds the lag of a group to its history, once in each interval.
-pub(crate) fn record_lag(name: Name, now: Timestamp, state: &mut State) {
+pub(super) fn record_lag(name: Name, now: Timestamp, state: &mut State) {
     let history = group_with_history(&mut state.groups, name).and_then(|group| group.history.as_ref());
     if history.is_none_or(|history| history.lags.has_value_at(now)) {
         return;

@@ -7,21 +7,21 @@ use kraft_protocol::decode::records::batch_headers;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduRef, TimeDelta, Timestamp};
 
-use crate::connection::fetch::is_fetch_api;
-use crate::connection::usage::{is_regular_api, is_workload_api};
-use crate::connection::{Connection, PendingRequest};
 use crate::facts::{FetchConfig, PartitionEntry};
-use crate::latency::LatencyState;
-use crate::latency::breakdown::{
+use crate::model::connection::fetch::is_fetch_api;
+use crate::model::connection::usage::{is_regular_api, is_workload_api};
+use crate::model::connection::{Connection, PendingRequest};
+use crate::model::latency::LatencyState;
+use crate::model::latency::breakdown::{
     BreakdownKey, ConnectionRole, EncryptedBreakdown, FetchCounters, LatencyBreakdown, PacketLoss, Phase, RequestStats,
     SlowRequests, TimedResponses,
 };
-use crate::latency::followers::FollowerAck;
-use crate::latency::patterns::{ClientPatterns, ProduceSample, has_lingered};
-use crate::latency::tracker::{
+use crate::model::latency::followers::FollowerAck;
+use crate::model::latency::patterns::{ClientPatterns, ProduceSample, has_lingered};
+use crate::model::latency::tracker::{
     ExchangeLatency, ExchangeTimes, FetchStats, LatencyTracker, MessageTimes, ResponseOutcome,
 };
-use crate::occurrences::Occurrences;
+use crate::model::occurrences::Occurrences;
 use crate::state::State;
 use crate::thresholds::{BUSY_PAUSE, NOTICEABLE_DELAY};
 
@@ -84,7 +84,7 @@ pub fn on_request(api: i16, times: MessageTimes, connection: &mut Connection) ->
 /// Records the offsets that a Fetch request acknowledges, if a follower has sent it.
 ///
 /// The connection must still have the fetch offsets of the previous request.
-pub(crate) fn on_follower_fetch(partitions: &[PartitionEntry], id: ConnectionId, now: Timestamp, state: &mut State) {
+pub(super) fn on_follower_fetch(partitions: &[PartitionEntry], id: ConnectionId, now: Timestamp, state: &mut State) {
     if state.latency.is_skipped {
         return;
     }
@@ -112,7 +112,7 @@ pub(crate) fn on_follower_fetch(partitions: &[PartitionEntry], id: ConnectionId,
 
 /// Stores the totals of a Fetch response to a follower in its `ResponseOutcome`, so that the pauses of a follower that
 /// is behind do not count as idle time.
-pub(crate) fn on_follower_response(partitions: &[PartitionEntry], id: ConnectionId, state: &mut State) {
+pub(super) fn on_follower_response(partitions: &[PartitionEntry], id: ConnectionId, state: &mut State) {
     if state.latency.is_skipped {
         return;
     }
@@ -136,7 +136,7 @@ pub(crate) fn on_follower_response(partitions: &[PartitionEntry], id: Connection
 }
 
 /// Finds the follower that a Produce request with `acks=all` had to wait for, and stores it in the response's outcome.
-pub(crate) fn find_slowest_follower(
+pub(super) fn find_slowest_follower(
     partitions: &[PartitionEntry],
     id: ConnectionId,
     sent_at: Timestamp,
@@ -169,7 +169,7 @@ pub(crate) fn find_slowest_follower(
 ///
 /// `last_pdu` is the response, whose first byte came at `response_start`. For a request that gets no response,
 /// `last_pdu` is the request itself and `response_start` is `None`.
-pub(crate) fn on_exchange_end(
+pub(super) fn on_exchange_end(
     exchange: &Exchange<PendingRequest>,
     response_start: Option<Timestamp>,
     id: ConnectionId,
@@ -232,7 +232,7 @@ pub(crate) fn on_exchange_end(
 }
 
 /// Adds the time up to a response whose request was not captured.
-pub(crate) fn on_unmatched_response(id: ConnectionId, client_side: Side, response: PduRef, state: &mut State) {
+pub(super) fn on_unmatched_response(id: ConnectionId, client_side: Side, response: PduRef, state: &mut State) {
     let (connection, latency) = state.connection_and_latency_mut(id);
     let phases = connection
         .latency

@@ -7,17 +7,17 @@ use kraft_protocol::schema::messages::{FETCH_RESPONSE, PARTITION_CHANGE_RECORD};
 use kraft_protocol::util::{Name, PduRef, Timestamp};
 use kraft_protocol::views::{PartitionChangeRecord, View};
 
-use crate::cluster::broker::{BrokerStatus, LoggedRegistration};
-use crate::cluster::life_cycle::BrokerEvent;
 use crate::facts::log::decode_record;
 use crate::facts::{Facts, IsrUpdate, LogEntry, LogRecord, admin};
-use crate::ids::NodeId;
-use crate::partition::replicas::{IsrReport, IsrSource};
+use crate::model::cluster::broker::{BrokerStatus, LoggedRegistration};
+use crate::model::cluster::life_cycle::BrokerEvent;
+use crate::model::ids::NodeId;
+use crate::model::partition::replicas::{IsrReport, IsrSource};
+use crate::model::timeline::changes::{BrokerChange, Change};
 use crate::state::State;
-use crate::timeline::changes::{BrokerChange, Change};
 
 /// Applies the part of the metadata log that a message contains, if any.
-pub(crate) fn on_message(facts: &Facts, state: &mut State) {
+pub(super) fn on_message(facts: &Facts, state: &mut State) {
     let (message, cluster) = match facts.quorum_message {
         Some(response) if facts.kind.id == FETCH_RESPONSE.id => response,
         _ => return apply_records(facts, i64::MAX, state),

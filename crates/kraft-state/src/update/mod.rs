@@ -1,4 +1,6 @@
-//! Updates the state from a message.
+//! Updates the state. This file passes each message to the files of its subjects.
+//!
+//! [`pdu`] has the steps before and after that, and [`eviction`] and [`departed`] remove what is no longer needed.
 
 pub mod accounts;
 mod acknowledged;
@@ -10,7 +12,7 @@ mod cluster_changes;
 mod cluster_views;
 mod connection;
 mod coordinator;
-pub(crate) mod departed;
+mod departed;
 mod endpoint;
 mod eviction;
 pub(crate) mod group;
@@ -32,13 +34,13 @@ use kraft_protocol::util::Direction;
 use kraft_protocol::views::{AlterPartitionResponse, AnyMessage, Body, ProduceRequest, View};
 
 use self::topic_names::merge_named_topics;
-use crate::connection::fetch::is_fetch_api;
 use crate::facts::group::described_groups;
 use crate::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, leader_address};
 use crate::facts::{
     Facts, IsrUpdate, MessageContent, OffsetCommit, PendingCommit, ProduceInfo, RequestInfo, ResponseError, admin,
 };
-use crate::partition::replicas::{IsrReport, IsrSource};
+use crate::model::connection::fetch::is_fetch_api;
+use crate::model::partition::replicas::{IsrReport, IsrSource};
 use crate::state::State;
 
 /// The requests with which a client looks up a topic, a group or a transactional id.

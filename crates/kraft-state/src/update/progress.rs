@@ -6,20 +6,20 @@ use kraft_protocol::views::{ListOffsetsRequest, ListOffsetsResponse, OffsetFetch
 use smallvec::SmallVec;
 
 use super::group_history::record_lag;
-use crate::client::FetchHistory;
 use crate::facts::{
     ChangeSubject, ChangeValue, ClientKey, Facts, FetchedPartition, PartitionEntry, PendingCommit, ProduceInfo,
     RequestInfo, ResponseError, TopicPartition, offsets,
 };
-use crate::group::progress::{CommittedOffset, GroupFetch, GroupProgress, Restarts, StartAtEnd};
-use crate::latency::patterns::CommitProgress;
-use crate::latency::tracker::FetchStats;
-use crate::occurrences::{RepeatedOffset, UsualDelay};
-use crate::partition::consumed::{LastFetch, PendingResume};
-use crate::partition::lag_trend::LagSample;
-use crate::partition::log_end::EndSample;
-use crate::partition::produced::{LastAppend, ProducedPartition, TransactionStart};
-use crate::partition::truncation::{Logs, Truncation};
+use crate::model::client::FetchHistory;
+use crate::model::group::progress::{CommittedOffset, GroupFetch, GroupProgress, Restarts, StartAtEnd};
+use crate::model::latency::patterns::CommitProgress;
+use crate::model::latency::tracker::FetchStats;
+use crate::model::occurrences::{RepeatedOffset, UsualDelay};
+use crate::model::partition::consumed::{LastFetch, PendingResume};
+use crate::model::partition::lag_trend::LagSample;
+use crate::model::partition::log_end::EndSample;
+use crate::model::partition::produced::{LastAppend, ProducedPartition, TransactionStart};
+use crate::model::partition::truncation::{Logs, Truncation};
 use crate::state::{State, Transition};
 
 /// The history of a client after one more Fetch response.
@@ -39,7 +39,7 @@ fn fetch_history(previous: Option<FetchHistory>, facts: &Facts, has_redirect: bo
 }
 
 /// Applies a Fetch response to a consumer.
-pub(crate) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {
+pub(super) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {
     let tracker = &mut state.connection_mut(facts.connection).latency;
     tracker.outcome.fetch = if facts.is_complete {
         Some(FetchStats::of(partitions))
@@ -248,7 +248,7 @@ fn record_start(
 }
 
 /// Applies an OffsetFetch response, which tells a consumer where to start, or a monitoring tool where its groups are.
-pub(crate) fn on_offset_fetch_response(facts: &Facts, response: OffsetFetchResponse, state: &mut State) {
+pub(super) fn on_offset_fetch_response(facts: &Facts, response: OffsetFetchResponse, state: &mut State) {
     let requested = match *facts.request_info {
         RequestInfo::Lookup(group) => Some(group),
         _ => None,
@@ -301,7 +301,7 @@ fn record_fetched_offset(name: Name, target: TopicPartition, offset: i64, respon
 
 /// Applies a ListOffsets request, and returns the data to keep for its response. If a consumer moves back after it, it
 /// does so on purpose.
-pub(crate) fn on_list_offsets_request(facts: &Facts, request: ListOffsetsRequest, state: &mut State) -> RequestInfo {
+pub(super) fn on_list_offsets_request(facts: &Facts, request: ListOffsetsRequest, state: &mut State) -> RequestInfo {
     let mut latest = Vec::new();
     for (target, timestamp) in offsets::list_offsets_partitions(request, &state.names) {
         let is_latest = timestamp == offsets::LATEST_TIMESTAMP;
@@ -324,7 +324,7 @@ pub(crate) fn on_list_offsets_request(facts: &Facts, request: ListOffsetsRequest
 }
 
 /// Applies the high watermarks in a ListOffsets response.
-pub(crate) fn on_list_offsets_response(facts: &Facts, response: ListOffsetsResponse, state: &mut State) {
+pub(super) fn on_list_offsets_response(facts: &Facts, response: ListOffsetsResponse, state: &mut State) {
     let RequestInfo::HighWatermarks(requested) = facts.request_info else {
         return;
     };
@@ -341,7 +341,7 @@ pub(crate) fn on_list_offsets_response(facts: &Facts, response: ListOffsetsRespo
 }
 
 /// Applies an OffsetCommit or TxnOffsetCommit response.
-pub(crate) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: &mut State) {
+pub(super) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: &mut State) {
     if facts.is_too_late && is_overtaken(pending, state) {
         return;
     }
@@ -541,7 +541,7 @@ fn infer_topic_names(client: ClientKey, advanced: &[(TopicPartition, i64)], stat
 /// Applies the offsets in a Produce response.
 ///
 /// This is the most common message, so it is applied directly from its fields, without building [`Facts`].
-pub(crate) fn on_produce_response(
+pub(super) fn on_produce_response(
     partitions: &[PartitionEntry],
     response: PduRef,
     is_too_late: bool,

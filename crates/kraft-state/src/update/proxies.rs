@@ -3,14 +3,14 @@
 use kraft_net::{ProxyHost, Side, WatchedRequest};
 use kraft_protocol::util::ConnectionId;
 
-use crate::connection::Connection;
-use crate::connection::copies::{CopyStatus, SuspectedPdu};
-use crate::latency::breakdown::{BreakdownKey, ConnectionRole};
+use crate::model::connection::Connection;
+use crate::model::connection::copies::{CopyStatus, SuspectedPdu};
+use crate::model::latency::breakdown::{BreakdownKey, ConnectionRole};
 use crate::state::State;
 
 impl State {
     /// Records a request that its server may forward.
-    pub(crate) fn watch_inbound(&mut self, request: WatchedRequest) {
+    pub(super) fn watch_inbound(&mut self, request: WatchedRequest) {
         let all = &self.connections.all;
         let is_open = |id: ConnectionId| all.get(id.0).is_some_and(|connection| !connection.is_closed());
         self.connections.copies.relayed.add_inbound(request, is_open);
@@ -18,7 +18,7 @@ impl State {
 
     /// Records that an exchange has proven `host` to be a proxy that connects from `sender`. The PDUs that it was
     /// suspected of forwarding are then copies.
-    pub(crate) fn confirm_proxy(&mut self, host: ProxyHost, sender: ProxyHost) {
+    pub(super) fn confirm_proxy(&mut self, host: ProxyHost, sender: ProxyHost) {
         self.connections.copies.proxies.insert(host, sender);
         let is_forwarded =
             |suspect: &SuspectedPdu| ProxyHost::of_client(suspect.client.host, suspect.server, &self.names) == sender;
@@ -30,7 +30,7 @@ impl State {
 
     /// Records that a request on the connection `id`, which comes from `host`, was not proven to be a copy after all.
     /// Further requests from that host need a new proof. If `is_refuted`, those on this connection always count.
-    pub(crate) fn doubt_proxy(&mut self, host: ProxyHost, id: ConnectionId, is_refuted: bool) {
+    pub(super) fn doubt_proxy(&mut self, host: ProxyHost, id: ConnectionId, is_refuted: bool) {
         self.connections.copies.proxies.remove(&host);
         if let Some(connection) = self.connections.all.get_mut(id.0) {
             connection.copy.proxy.is_outbound = false;
@@ -40,7 +40,7 @@ impl State {
     }
 
     /// Records that a proxy has forwarded a request to the connection `id`, unless that was evicted.
-    pub(crate) fn mark_outbound(&mut self, id: ConnectionId) {
+    pub(super) fn mark_outbound(&mut self, id: ConnectionId) {
         if let Some(connection) = self.connections.all.get_mut(id.0) {
             connection.copy.proxy.is_proven = true;
             connection.copy.proxy.is_outbound = true;
@@ -59,7 +59,7 @@ impl State {
     }
 
     /// Records that a proxy has forwarded a request from the connection `id`, unless that was evicted.
-    pub(crate) fn mark_inbound(&mut self, id: ConnectionId) {
+    pub(super) fn mark_inbound(&mut self, id: ConnectionId) {
         if let Some(connection) = self.connections.all.get_mut(id.0) {
             connection.copy.proxy.is_proven = true;
         }

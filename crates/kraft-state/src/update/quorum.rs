@@ -6,24 +6,24 @@ use kraft_protocol::schema::messages::FETCH_RESPONSE;
 use kraft_protocol::util::{Direction, Name};
 use kraft_protocol::views::{Body, View};
 
-use crate::cluster::broker::LogReader;
-use crate::cluster::node_state::{Attempts, ControllerRegistrations, NodeState, SnapshotFetch};
-use crate::cluster::quorum::{Leader, Quorum};
-use crate::cluster::quorum_node::{DuplicateProgress, QuorumNode};
-use crate::cluster::quorums::Resignation;
-use crate::connection::parties::Requester;
-use crate::connection::session::Session;
 use crate::facts::quorum::UNKNOWN_SERVER_ERROR;
 use crate::facts::{
     ChangeSubject, ChangeValue, Facts, LogRecord, PendingQuorumRequest, QuorumContent, QuorumMessage, RequestInfo,
     VoterChange, quorum,
 };
-use crate::ids::QuorumNodeId;
-use crate::occurrences::Occurrences;
+use crate::model::cluster::broker::LogReader;
+use crate::model::cluster::node_state::{Attempts, ControllerRegistrations, NodeState, SnapshotFetch};
+use crate::model::cluster::quorum::{Leader, Quorum};
+use crate::model::cluster::quorum_node::{DuplicateProgress, QuorumNode};
+use crate::model::cluster::quorums::Resignation;
+use crate::model::connection::parties::Requester;
+use crate::model::connection::session::Session;
+use crate::model::ids::QuorumNodeId;
+use crate::model::occurrences::Occurrences;
+use crate::model::timeline::changes::Change;
 use crate::query::raft::{follows_another_leader, is_duplicate_node, log_fetch, named_leader, resigned_leader};
 use crate::state::{State, Transition};
 use crate::thresholds::{QUIET, REPEATED, SAME_EVENT};
-use crate::timeline::changes::Change;
 
 /// The error codes that prove that a server has accepted the cluster id of a request, because it checks that first.
 const CLUSTER_ID_ACCEPTED: [i64; 4] = [
@@ -34,7 +34,7 @@ const CLUSTER_ID_ACCEPTED: [i64; 4] = [
 ];
 
 /// Applies a quorum message of `cluster`. For a request, returns the data to keep until its response.
-pub(crate) fn on_message(facts: &Facts, message: &QuorumMessage, cluster: Name, state: &mut State) -> RequestInfo {
+pub(super) fn on_message(facts: &Facts, message: &QuorumMessage, cluster: Name, state: &mut State) -> RequestInfo {
     let mut updater = QuorumUpdater {
         facts,
         message,

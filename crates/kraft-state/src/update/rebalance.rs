@@ -9,14 +9,14 @@ use kraft_protocol::util::{Name, TimeDelta, Timestamp};
 
 use crate::facts::group::{CLASSIC_PROTOCOL, MEMBER_ID_REQUIRED, REBALANCE_IN_PROGRESS, protocol_of};
 use crate::facts::{Facts, GroupRequest, GroupResponse, MemberAction, MemberId, PendingGroupRequest, TopicPartition};
-use crate::group::rebalance::{Assignee, JoinStage, MemberLabel, RebalanceStart, RebalanceTrigger, TriggerKind};
+use crate::model::group::rebalance::{Assignee, JoinStage, MemberLabel, RebalanceStart, RebalanceTrigger, TriggerKind};
 use crate::state::State;
 
 /// The time by which a request on one connection may overtake an earlier one on another connection.
 const REORDERING: TimeDelta = TimeDelta::from_secs(1);
 
 /// Applies a request of a member.
-pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequest, state: &mut State) {
+pub(super) fn on_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequest, state: &mut State) {
     if let Some(generation) = pending.generation {
         state
             .groups
@@ -171,7 +171,7 @@ fn on_proposal(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequ
 }
 
 /// Applies a response with an error code.
-pub(crate) fn on_error(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, state: &mut State) {
+pub(super) fn on_error(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, state: &mut State) {
     let (error, _) = response.error;
     if let Some(id) = request.member.filter(|id| state.groups.rebalances.is_settled(*id)) {
         state.groups.rebalances.join_stages.remove(&id);
@@ -207,7 +207,7 @@ fn confirm(facts: &Facts, request: &PendingGroupRequest, state: &mut State) {
 }
 
 /// Applies a successful response. `assigned` are the partitions in it, if it has any assignment.
-pub(crate) fn on_success(
+pub(super) fn on_success(
     facts: &Facts,
     request: &PendingGroupRequest,
     response: &GroupResponse,

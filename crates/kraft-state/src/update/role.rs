@@ -7,10 +7,10 @@ use kraft_protocol::schema::{self, CONTROLLER_APIS};
 use kraft_protocol::util::{ConnectionId, PduId};
 use kraft_protocol::views::View;
 
-use crate::connection::parties::ClientRole;
-use crate::connection::usage::is_regular_api;
 use crate::facts::fetch::read_replica_id;
 use crate::facts::{Facts, quorum};
+use crate::model::connection::parties::ClientRole;
+use crate::model::connection::usage::is_regular_api;
 use crate::state::State;
 
 /// The APIs with which the controller of a ZooKeeper cluster sends its decisions to the brokers.
@@ -47,7 +47,7 @@ const SHARED_APIS: [i16; 8] = [
 ];
 
 /// The parts of a request that show the role of its sender.
-pub(crate) struct RoleEvidence<'a> {
+pub(super) struct RoleEvidence<'a> {
     /// The PDU with the request.
     pub request: PduId,
     /// The side of the connection that has sent the request.
@@ -90,7 +90,7 @@ impl RoleEvidence<'_> {
 /// Sets the role of a connection and of its client. Until a request on the connection proves a role, the connection has
 /// [that of its client](State::role_of).
 #[inline]
-pub(crate) fn on_request(evidence: &RoleEvidence, id: ConnectionId, state: &mut State) {
+pub(super) fn on_request(evidence: &RoleEvidence, id: ConnectionId, state: &mut State) {
     let connection = state.connection(id);
     let proof = connection.parties.role_proven_by;
     // Fast path: the role of a node never changes, and another request with the same API proves nothing new.

@@ -4,13 +4,13 @@ use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::views::{ApiVersionsRequest, View};
 
 use super::role;
-use crate::connection::session::SaslTurn;
 use crate::facts::{ApiVersions, Facts, Library, SaslStep, raft_node_id, versions};
-use crate::occurrences::Occurrences;
+use crate::model::connection::session::SaslTurn;
+use crate::model::occurrences::Occurrences;
 use crate::state::State;
 
 /// Applies an ApiVersions request, which may name the client's software (KIP-511).
-pub(crate) fn on_api_versions_request(facts: &Facts, request: ApiVersionsRequest, state: &mut State) {
+pub(super) fn on_api_versions_request(facts: &Facts, request: ApiVersionsRequest, state: &mut State) {
     let software = versions::client_software(request, &state.names);
     let software_name = software.map(|software| state.names.bytes(software.name));
     let client_id = facts.client.id.map(|id| state.names.bytes(id)).unwrap_or_default();
@@ -37,7 +37,7 @@ pub(crate) fn on_api_versions_request(facts: &Facts, request: ApiVersionsRequest
 }
 
 /// Applies an ApiVersions response.
-pub(crate) fn on_api_versions_response(facts: &Facts, api_versions: &ApiVersions, state: &mut State) {
+pub(super) fn on_api_versions_response(facts: &Facts, api_versions: &ApiVersions, state: &mut State) {
     let Some(response) = facts.message.cast() else { return };
     let finalized_features = versions::finalized_features(response, &state.names);
     let session = &mut state.connection_mut(facts.connection).session;
@@ -77,7 +77,7 @@ fn on_controller_found(facts: &Facts, state: &mut State) {
 }
 
 /// Applies a SaslHandshake response. After v0, raw tokens follow, which are not Kafka messages.
-pub(crate) fn on_sasl_handshake_response(facts: &Facts, state: &mut State) {
+pub(super) fn on_sasl_handshake_response(facts: &Facts, state: &mut State) {
     state.endpoints.servers.all.entry(facts.server).has_sasl = true;
     let expects_authenticate = facts.version > 0 && facts.error_code() == Some(0);
     let session = &mut state.connection_mut(facts.connection).session;
@@ -89,7 +89,7 @@ pub(crate) fn on_sasl_handshake_response(facts: &Facts, state: &mut State) {
 }
 
 /// Applies a SaslHandshake request, or a SaslAuthenticate request or response.
-pub(crate) fn on_sasl_step(facts: &Facts, step: SaslStep, state: &mut State) {
+pub(super) fn on_sasl_step(facts: &Facts, step: SaslStep, state: &mut State) {
     let session = &mut state.connection_mut(facts.connection).session;
     let is_success = facts.error_code() == Some(0);
     match step {

@@ -7,21 +7,21 @@ use kraft_protocol::schema::messages::{DELETE_TOPICS_RESPONSE, METADATA_RESPONSE
 use kraft_protocol::util::{Name, PduRef};
 
 use crate::facts::{ClientKey, Facts, TopicPartition};
-use crate::partition::lifetimes::DeletedTopic;
-use crate::partition::topic::{DELETED_TOPIC_ERRORS, TopicSize};
+use crate::model::partition::lifetimes::DeletedTopic;
+use crate::model::partition::topic::{DELETED_TOPIC_ERRORS, TopicSize};
+use crate::model::timeline::changes::Change;
 use crate::state::State;
-use crate::timeline::changes::Change;
 
 impl State {
     /// Records the current id of a topic.
-    pub(crate) fn record_topic_id(&mut self, topic: Name, id: [u8; 16], at: PduRef) {
+    pub(super) fn record_topic_id(&mut self, topic: Name, id: [u8; 16], at: PduRef) {
         if topic.is_known() && self.partitions.lifetimes.record_id(topic, id, self.now) {
             self.record_recreation(topic, at);
         }
     }
 
     /// Records the number of partitions of a topic in a Metadata `response`.
-    pub(crate) fn record_topic_size(&mut self, topic: Name, partitions: i32, response: &Facts) {
+    pub(super) fn record_topic_size(&mut self, topic: Name, partitions: i32, response: &Facts) {
         let known = self.partitions.topic_sizes.get(&topic).copied();
         let listed_in = known
             .filter(|known| known.partitions > partitions)
@@ -65,7 +65,7 @@ impl State {
     }
 
     /// Drops the partitions and the offsets of the topics that were re-created. The counts of their records stay.
-    pub(crate) fn forget_recreated_topics(&mut self) {
+    pub(super) fn forget_recreated_topics(&mut self) {
         let recreated = std::mem::take(&mut self.partitions.lifetimes.recreated);
         if recreated.is_empty() {
             return;
@@ -84,7 +84,7 @@ impl State {
 
     /// Records the topics that a response deletes, or does not know.
     #[inline]
-    pub(crate) fn record_deletions(&mut self, response: &Facts) {
+    pub(super) fn record_deletions(&mut self, response: &Facts) {
         let is_deletion = response.kind.id == DELETE_TOPICS_RESPONSE.id;
         for error in &response.errors.errors {
             // A deletion goes on after its request has timed out.

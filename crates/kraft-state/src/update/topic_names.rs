@@ -8,11 +8,11 @@ use kraft_protocol::util::{NameKind, PduId, PduRef};
 use kraft_protocol::views::{TopicNamingResponse, View};
 
 use crate::facts::TopicPartition;
-use crate::partition::consumed::ConsumedPartition;
-use crate::partition::produced::ProducedPartition;
-use crate::partition::producer_account::ProducerAccount;
-use crate::partition::reader_account::ReaderAccount;
-use crate::partition::rejections::Rejections;
+use crate::model::partition::consumed::ConsumedPartition;
+use crate::model::partition::produced::ProducedPartition;
+use crate::model::partition::producer_account::ProducerAccount;
+use crate::model::partition::reader_account::ReaderAccount;
+use crate::model::partition::rejections::Rejections;
 use crate::state::{State, Transition};
 
 /// The number of merges that are always done immediately. Each merge visits all partitions, so further merges are
@@ -22,7 +22,7 @@ const PROMPT_MERGES: u32 = 1000;
 const PDUS_PER_MERGE: u32 = 1000;
 
 /// Records the names that a message gives to topic ids, if it has any.
-pub(crate) fn record_topic_names(message: StructView, at: PduRef, state: &mut State) {
+pub(super) fn record_topic_names(message: StructView, at: PduRef, state: &mut State) {
     let Some(response) = message.cast::<TopicNamingResponse>() else {
         return;
     };
@@ -42,7 +42,7 @@ pub(crate) fn record_topic_names(message: StructView, at: PduRef, state: &mut St
 /// Moves the state that is stored under the placeholders of newly named topic ids to the topic names, and drops that of
 /// re-created topics. The merge is postponed if there have been too many merges for the number of PDUs up to `current`.
 #[inline]
-pub(crate) fn merge_named_topics(current: PduId, state: &mut State) {
+pub(super) fn merge_named_topics(current: PduId, state: &mut State) {
     let is_due = state.names.has_newly_named_topics || !state.partitions.lifetimes.recreated.is_empty();
     if !is_due || state.partitions.topic_merges >= PROMPT_MERGES + current.0 / PDUS_PER_MERGE {
         return;

@@ -9,10 +9,10 @@ use kraft_protocol::schema::{self, header};
 use kraft_protocol::util::{Direction, PduId};
 
 use super::{Dissection, NewPdu, Pass, Pdu};
-use crate::connection::Connection;
-use crate::connection::parties::SentClientId;
-use crate::connection::session::SaslTurn;
-use crate::connection::usage::{ReceivedResponse, is_regular_api, is_workload_api};
+use crate::model::connection::Connection;
+use crate::model::connection::parties::SentClientId;
+use crate::model::connection::session::SaslTurn;
+use crate::model::connection::usage::{ReceivedResponse, is_regular_api, is_workload_api};
 use crate::state::State;
 
 /// The byte offset of the API key and version in a request, after the size prefix.

@@ -9,14 +9,14 @@ use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQU
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, PduId};
 
 use super::{DecodedPdu, Pdu};
-use crate::connection::PendingRequest;
-use crate::connection::copies::{CopyStatus, SuspectedPdu};
-use crate::connection::usage::is_workload_api;
+use crate::model::connection::PendingRequest;
+use crate::model::connection::copies::{CopyStatus, SuspectedPdu};
+use crate::model::connection::usage::is_workload_api;
 use crate::state::State;
 
 /// Determines and records the status of a new PDU, and returns whether the PDU has to be diagnosed. If a proxy may
 /// forward the PDU, its hash is stored in `pending`.
-pub(crate) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state: &mut State) -> bool {
+pub(super) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state: &mut State) -> bool {
     let DecodedPdu {
         dissection,
         new_pdu,

@@ -6,7 +6,7 @@ use kraft_protocol::bytes::StructView;
 use kraft_protocol::views::{AnyMessage, Body, fetch_response};
 
 use super::DecodedPdu;
-use crate::connection::{PendingRequest, RoutineRequest};
+use crate::model::connection::{PendingRequest, RoutineRequest};
 use crate::state::State;
 
 impl DecodedPdu<'_> {

@@ -6,12 +6,12 @@ use kraft_protocol::schema::messages::*;
 use kraft_protocol::views::{AnyMessage, Body};
 
 use super::{DecodedPdu, Dissection, MessageBody, Pdu};
-use crate::connection::PendingRequest;
 use crate::facts::{
     ApiVersions, ClientKey, Facts, FetchedPartition, ForwardedClient, GroupRequest, GroupResponse, HeartbeatRequest,
     HeartbeatResponse, MessageContent, QuorumMessage, Registration, RequestInfo, ResponseErrors, SaslStep, group, log,
     metadata, quorum,
 };
+use crate::model::connection::PendingRequest;
 use crate::query::raft;
 use crate::state::State;
 use crate::update::topic_names::record_topic_names;

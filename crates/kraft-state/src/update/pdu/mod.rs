@@ -23,9 +23,9 @@ use kraft_protocol::schema::{self, MessageSpec, header};
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, PduId, PduRef, TimeDelta};
 use kraft_protocol::views::{ApiVersionsResponse, View};
 
-use crate::connection::validation::ThrottleDoubt;
-use crate::connection::{Connection, PendingRequest};
 use crate::facts::{ClientKey, ForwardedClient, PartitionEntry, produce};
+use crate::model::connection::validation::ThrottleDoubt;
+use crate::model::connection::{Connection, PendingRequest};
 use crate::state::State;
 
 /// A PDU and its position in the capture.
@@ -216,11 +216,11 @@ pub struct NewPdu {
 /// The body of a request or response that may be used as evidence.
 #[derive(Clone, Copy, Debug)]
 pub struct MessageBody<'a> {
-    pub(crate) kind: &'static MessageSpec,
-    pub(crate) version: i16,
-    pub(crate) view: StructView<'a>,
+    kind: &'static MessageSpec,
+    version: i16,
+    view: StructView<'a>,
     /// The original sender, if the message is inside an Envelope.
-    pub(crate) forwarded: Option<ForwardedClient>,
+    forwarded: Option<ForwardedClient>,
 }
 
 /// A PDU that the first pass has just decoded.

@@ -4,8 +4,8 @@ use kraft_protocol::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_RE
 use kraft_protocol::views::{FetchRequest, View};
 
 use super::{DecodedPdu, MessageBody};
-use crate::connection::PendingRequest;
 use crate::facts::{FetchConfig, fetch};
+use crate::model::connection::PendingRequest;
 use crate::state::State;
 use crate::update::{latency, progress};
 

@@ -20,7 +20,7 @@ pub fn record_hosts(pdu: &Pdu, new_pdu: &NewPdu, state: &mut State) {
 }
 
 /// Updates the state of the client and the server from the header of a PDU that is not a copy of another PDU.
-pub(crate) fn count_header(dissection: &Dissection, id: PduId, pdu: &Pdu, state: &mut State) {
+pub(super) fn count_header(dissection: &Dissection, id: PduId, pdu: &Pdu, state: &mut State) {
     let Some(api) = dissection.api else { return };
     match dissection.direction {
         Direction::Request => count_request(pdu, state),

@@ -7,8 +7,8 @@ use kraft_protocol::schema::messages::API_VERSIONS_REQUEST;
 use kraft_protocol::util::Direction;
 
 use super::{DecodedPdu, Dissection, Pdu};
-use crate::capture::coverage::{UnreadExample, UnreadReason, count_with_example};
-use crate::connection::Connection;
+use crate::model::capture::coverage::{UnreadExample, UnreadReason, count_with_example};
+use crate::model::connection::Connection;
 use crate::state::State;
 use crate::thresholds::MAX_NORMAL_WAIT;
 
@@ -30,7 +30,7 @@ impl DecodedPdu<'_> {
 }
 
 /// Counts the bytes of a PDU as a copy of another PDU.
-pub(crate) fn settle_copy(pdu: &Pdu, state: &mut State) {
+pub(super) fn settle_copy(pdu: &Pdu, state: &mut State) {
     let bytes = pdu.captured.len() as u64;
     state.connection_mut(pdu.connection).transport.read[pdu.sender as usize].settled += bytes;
     state.capture.coverage.settled.copies += bytes;

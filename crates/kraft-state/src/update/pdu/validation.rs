@@ -4,9 +4,9 @@ use kraft_protocol::bytes::Fault;
 use kraft_protocol::util::FindingId;
 
 use super::{DecodedPdu, first_fatal_fault};
-use crate::connection::PendingRequest;
-use crate::connection::validation::LastViolation;
 use crate::facts::PartitionEntry;
+use crate::model::connection::PendingRequest;
+use crate::model::connection::validation::LastViolation;
 use crate::state::State;
 
 impl DecodedPdu<'_> {
