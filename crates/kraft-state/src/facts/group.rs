@@ -416,7 +416,10 @@ impl<'a> GroupResponse<'a> {
     /// The ids of all members. Empty unless this is the JoinGroup response to the group leader.
     pub fn listed_members(&self) -> HashSet<MemberId> {
         // An incomplete response may list only some of the members.
-        let (Some(response), true) = (self.view.cast::<JoinGroupResponse>(), self.is_complete) else {
+        if !self.is_complete {
+            return HashSet::default();
+        }
+        let Some(response) = self.view.cast::<JoinGroupResponse>() else {
             return HashSet::default();
         };
         let members = response.members().take(MAX_MEMBERS);

@@ -78,9 +78,11 @@ pub fn committed_offsets(
         let offsets = read_values(group.topics(), names, |partition| partition.committed_offset());
         groups.push((name, offsets));
     }
-    if let (true, Some(name)) = (groups.is_empty(), requested) {
-        let offsets = read_values(response.topics(), names, |partition| partition.committed_offset());
-        groups.push((name, offsets));
+    if groups.is_empty() {
+        if let Some(name) = requested {
+            let offsets = read_values(response.topics(), names, |partition| partition.committed_offset());
+            groups.push((name, offsets));
+        }
     }
     groups
 }

@@ -76,7 +76,10 @@ fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state
         }
         Some(BatchResult::Rejected(_)) | None => {}
     }
-    if let (Some(offset), false) = (partition.base_offset(), response.is_too_late) {
+    if response.is_too_late {
+        return;
+    }
+    if let Some(offset) = partition.base_offset() {
         acknowledged::on_append(target, offset, before, response, state);
     }
 }

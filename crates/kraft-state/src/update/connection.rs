@@ -77,7 +77,10 @@ impl State {
         tls.decryption[sender as usize] = DecryptionStatus::Working;
         tls.reader.on_plaintext(sender, length as usize);
 
-        if let (true, Some(client)) = (is_first, connection.client) {
+        if !is_first {
+            return;
+        }
+        if let Some(client) = connection.client {
             let host = connection.endpoints[client as usize].host;
             let server = connection.endpoints[client.other() as usize];
             self.endpoints.servers.all.entry(server).has_decrypted_request = true;

@@ -131,8 +131,10 @@ fn on_join_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mu
 fn on_member_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequest, state: &mut State) {
     let group = state.groups.entry(pending.group);
     // The member may have joined before the capture began.
-    if let (Some(id), false) = (pending.member, request.is_standalone_commit()) {
-        group.members.record(id, new_member(pending, facts));
+    if let Some(id) = pending.member {
+        if !request.is_standalone_commit() {
+            group.members.record(id, new_member(pending, facts));
+        }
     }
 
     let Some(partitions) = request.assigned_partitions(&state.names) else {
@@ -242,9 +244,11 @@ pub(super) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
         on_error(facts, request, error, state);
     }
     // A successful commit does not clear the last error, because a member may still commit after it was told to rejoin.
-    if let (Some(id), true) = (request.member, error != 0 || facts.kind.id != OFFSET_COMMIT_RESPONSE.id) {
-        let members = &mut state.groups.entry(request.group).members;
-        members.record_error(id, if error == 0 { None } else { Some(error) });
+    if error != 0 || facts.kind.id != OFFSET_COMMIT_RESPONSE.id {
+        if let Some(id) = request.member {
+            let members = &mut state.groups.entry(request.group).members;
+            members.record_error(id, if error == 0 { None } else { Some(error) });
+        }
     }
     record_state(&mut state.groups, request.group, facts.now);
     // A commit records the lag after its offsets are applied.

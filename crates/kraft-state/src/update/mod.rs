@@ -206,12 +206,14 @@ fn apply_other(facts: &Facts, state: &mut State) -> RequestInfo {
         _ => {}
     }
     client::record_topic_ids(facts, state);
-    if let (RequestInfo::Admin(requested), true) = (facts.request_info, facts.is_complete) {
-        // This response may have revealed the name of a topic id. Merge first, so that a deletion that the metadata log
-        // has recorded by id is recognized as the same change.
-        merge_named_topics(facts.id, state);
-        for change in admin::confirmed(facts.message, requested, &state.names) {
-            state.record_requested_change(change, facts);
+    if facts.is_complete {
+        if let RequestInfo::Admin(requested) = facts.request_info {
+            // This response may have revealed the name of a topic id. Merge first, so that a deletion that the metadata log
+            // has recorded by id is recognized as the same change.
+            merge_named_topics(facts.id, state);
+            for change in admin::confirmed(facts.message, requested, &state.names) {
+                state.record_requested_change(change, facts);
+            }
         }
     }
     RequestInfo::Other

@@ -97,8 +97,11 @@ impl State {
             .connections
             .copies
             .decide(CopyStatus::Original, |suspect| suspect.connection == id);
+        if cleared.is_empty() {
+            return;
+        }
         let connection = self.connection(id);
-        if let (false, Some(side)) = (cleared.is_empty(), connection.client.or(connection.expected_client)) {
+        if let Some(side) = connection.client.or(connection.expected_client) {
             self.record_client_connection(id, side);
         }
     }

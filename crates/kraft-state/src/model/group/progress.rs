@@ -383,7 +383,7 @@ impl GroupProgress {
         self.commit_trend = Some(Box::new(CommitTrend { trend, commits }));
     }
 
-    /// Forgets the records that have waited for a commit since before their group 
+    /// Forgets the records that have waited for a commit since before their group
     /// [reconnected](crate::ConsumerGroup::reconnected_at).
     pub(crate) fn forget_backlog_before(&mut self, reconnected_at: Option<PduId>) {
         self.uncommitted_backlog

@@ -58,8 +58,10 @@ impl<'a> DecodedPdu<'a> {
             if body.kind.id == PRODUCE_REQUEST.id && self.expects_response {
                 state.partitions.appends.on_request(id, self.partitions);
             }
-        } else if let (Some(request), true) = (self.dissection.request, body.kind.id == PRODUCE_RESPONSE.id) {
-            state.partitions.appends.on_response(request, self.partitions);
+        } else if body.kind.id == PRODUCE_RESPONSE.id {
+            if let Some(request) = self.dissection.request {
+                state.partitions.appends.on_response(request, self.partitions);
+            }
         }
     }
 
@@ -84,22 +86,27 @@ impl<'a> DecodedPdu<'a> {
         } else {
             settle_copy(self.pdu, state);
         }
-        if let (Some((key, _)), true) = (self.dissection.api, self.is_request()) {
-            let evidence = RoleEvidence {
-                request: self.new_pdu.id,
-                sender: self.pdu.sender,
-                key,
-                body: self.body.as_ref().map(|body| &body.view),
-                is_complete: pending.is_complete,
-            };
-            role::on_request(&evidence, self.pdu.connection, state);
+        if self.is_request() {
+            if let Some((key, _)) = self.dissection.api {
+                let evidence = RoleEvidence {
+                    request: self.new_pdu.id,
+                    sender: self.pdu.sender,
+                    key,
+                    body: self.body.as_ref().map(|body| &body.view),
+                    is_complete: pending.is_complete,
+                };
+                role::on_request(&evidence, self.pdu.connection, state);
+            }
         }
         is_original
     }
 
     /// Stores a request that is not analyzed, because its response cannot be decoded without it.
     pub fn keep_for_decoding(&self, pending: PendingRequest, state: &mut State) {
-        if let (Some(request), true) = (self.new_exchange(pending), self.expects_response) {
+        if !self.expects_response {
+            return;
+        }
+        if let Some(request) = self.new_exchange(pending) {
             let exchanges = &mut state.connection_mut(self.pdu.connection).exchanges;
             exchanges.add_request(request.correlation_id, request.exchange);
         }

@@ -12,9 +12,10 @@ use crate::state::State;
 impl DecodedPdu<'_> {
     /// Notes in `pending` whether a request may be idle, or records that a response is.
     pub(super) fn record_idleness(&self, pending: &mut PendingRequest, state: &mut State) {
-        let (Some(body), true) = (&self.body, pending.is_complete) else {
+        if !pending.is_complete {
             return;
-        };
+        }
+        let Some(body) = &self.body else { return };
         if self.is_request() {
             pending.routine = routine_request(body.view);
             return;

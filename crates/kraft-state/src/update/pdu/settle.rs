@@ -46,7 +46,7 @@ fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State) {
     let is_before_first = connection.transport.read[sender].before_first_message.is_none();
     let is_identified = dissection.api.is_some() || dissection.kind == PduKind::SaslToken;
 
-    if let (Some((key, _)), true) = (dissection.api, has_unknown_api(dissection, connection)) {
+    if let Some(key) = unknown_api_key(dissection, connection) {
         let reason = if dissection.has_older_layout {
             UnreadReason::OlderLayout
         } else {
@@ -124,13 +124,11 @@ fn answers_earlier_request(decoded: &DecodedPdu, connection: &Connection) -> boo
     is_response && !is_overdue && connection.transport.gaps.lacks_start && !connection.exchanges.has_seen_response()
 }
 
-/// Whether something is lost because the API or the version of a message is newer than the schema.
-fn has_unknown_api(dissection: &Dissection, connection: &Connection) -> bool {
-    let Some(api @ (key, version)) = dissection.api else {
-        return false;
-    };
+/// The API key of a message, if something is lost because its API or its version is newer than the schema.
+fn unknown_api_key(dissection: &Dissection, connection: &Connection) -> Option<i16> {
+    let api @ (key, version) = dissection.api?;
     if schema::api(key).is_some_and(|known| known.versions().contains(version)) {
-        return false;
+        return None;
     }
     // A version that the server does not offer is no limit of the schema, but a mistake of the client.
     let is_ruled_out = connection
@@ -141,7 +139,11 @@ fn has_unknown_api(dissection: &Dissection, connection: &Connection) -> bool {
     // If the server rejects a version of ApiVersions, the client repeats it in an older one. So only the response tells.
     let is_rejected = dissection.body.is_some() && !dissection.has_older_layout;
     let is_negotiation = key == API_VERSIONS_REQUEST.key && (dissection.direction == Direction::Request || is_rejected);
-    !is_ruled_out && !is_negotiation
+    if is_ruled_out || is_negotiation {
+        None
+    } else {
+        Some(key)
+    }
 }
 
 fn example(decoded: &DecodedPdu, connection: &Connection) -> UnreadExample {

@@ -14,7 +14,10 @@ impl DecodedPdu<'_> {
     pub fn record_framing(&self, pending: &mut PendingRequest, state: &mut State) {
         let connection = state.connection_mut(self.pdu.connection);
         pending.holes = connection.transport.gaps.holes;
-        if let (Some(exchange), false) = (&self.new_pdu.exchange, self.dissection.is_malformed) {
+        if self.dissection.is_malformed {
+            return;
+        }
+        if let Some(exchange) = &self.new_pdu.exchange {
             connection.validation.last_violation = None;
             connection.validation.fatal_violation = None;
             if exchange.fact.is_complete && pending.is_complete {
