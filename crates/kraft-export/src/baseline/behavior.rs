@@ -8,6 +8,7 @@ use kraft_protocol::schema::values::{self, SECURITY_PROTOCOLS, enum_name};
 use kraft_protocol::schema::{self};
 use kraft_protocol::util::{Name, NameKind};
 use kraft_state::State;
+use kraft_state::facts::group::GroupProtocol;
 
 use super::settings::{ClientSetting, SettingValue};
 use super::shapes::{ShapeCounts, TopicShape};
@@ -42,7 +43,7 @@ pub(super) enum Behavior {
     Starts(ConsumerStart),
     /// The client uses a group, as a member or only for its offsets.
     Group(Name),
-    GroupProtocol(&'static str),
+    GroupProtocol(GroupProtocol),
     Member(Name),
     /// The client leaves a group, or removes others from it.
     Leaves(Name),
@@ -211,7 +212,7 @@ impl ProgramBehaviors {
             Behavior::Consumes(Some(consumed)) => format!("consumes {}", topic(consumed)),
             Behavior::Consumes(None) => "consumes (not captured)".to_owned(),
             Behavior::Starts(start) => describe_start(start, state),
-            Behavior::GroupProtocol(protocol) => format!("group.protocol {protocol}"),
+            Behavior::GroupProtocol(protocol) => format!("group.protocol {}", protocol.name()),
             Behavior::Member(group) if self.behaviors.contains(&Behavior::Leaves(group)) => {
                 format!("leaves group {}", name(group))
             }

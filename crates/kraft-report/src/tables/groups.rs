@@ -48,7 +48,7 @@ impl Row for GroupRow {
         report_section(),
         word("State", GroupRow::state_name),
         problem(),
-        word("Protocol", |row, state| row.group(state)?.protocol),
+        word("Protocol", |row, state| Some(row.group(state)?.protocol?.name())),
         named("Assignor", |row, state| Some(row.group(state)?.assignor?.into())),
         integer("Generation", |row, state| state.groups.rebalances.generation(row.group)),
         integer("Members seen", |row, state| to_integer(row.membership(state)?.members)),

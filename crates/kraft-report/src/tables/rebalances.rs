@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use kraft_protocol::util::{Name, OrderBy, RedactableText, TimeDelta, Timestamp};
 use kraft_state::facts::TopicPartition;
-use kraft_state::facts::group::CLASSIC_PROTOCOL;
+use kraft_state::facts::group::GroupProtocol;
 use kraft_state::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, State, TriggerKind};
 
 use super::table::Table;
@@ -150,7 +150,7 @@ fn is_awaiting_members(rebalance: &Rebalance, state: &State) -> bool {
     let Some(group) = state.groups.all.get(&rebalance.group) else {
         return false;
     };
-    if group.protocol == Some(CLASSIC_PROTOCOL)
+    if group.protocol == Some(GroupProtocol::Classic)
         || rebalance.generation != state.groups.rebalances.generation(rebalance.group)
     {
         return false;

@@ -68,17 +68,39 @@ pub fn is_member_api(key: i16) -> bool {
     schema::api(key).is_some_and(|api| REQUESTS.contains(&api.request.id))
 }
 
-/// The name of the group protocol with JoinGroup and SyncGroup, as in `group.protocol`.
-pub const CLASSIC_PROTOCOL: &str = "classic";
+/// The protocol with which the members of a group talk to their coordinator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum GroupProtocol {
+    /// JoinGroup, SyncGroup and Heartbeat.
+    Classic,
+    /// ConsumerGroupHeartbeat (KIP-848).
+    Consumer,
+    /// ShareGroupHeartbeat (KIP-932).
+    Share,
+    /// StreamsGroupHeartbeat (KIP-1071).
+    Streams,
+}
+
+impl GroupProtocol {
+    /// Kafka's name of the protocol, as in `group.protocol`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            GroupProtocol::Classic => "classic",
+            GroupProtocol::Consumer => "consumer",
+            GroupProtocol::Share => "share",
+            GroupProtocol::Streams => "streams",
+        }
+    }
+}
 
 /// The group protocol of one of the [`REQUESTS`] or [`RESPONSES`]. Returns `None` for a commit, which several protocols use.
-pub fn protocol_of(message: &MessageSpec) -> Option<&'static str> {
+pub fn protocol_of(message: &MessageSpec) -> Option<GroupProtocol> {
     match message.key {
         key if key == OFFSET_COMMIT_REQUEST.key => None,
-        key if key == CONSUMER_GROUP_HEARTBEAT_REQUEST.key => Some("consumer"),
-        key if key == SHARE_GROUP_HEARTBEAT_REQUEST.key => Some("share"),
-        key if key == STREAMS_GROUP_HEARTBEAT_REQUEST.key => Some("streams"),
-        _ => Some(CLASSIC_PROTOCOL),
+        key if key == CONSUMER_GROUP_HEARTBEAT_REQUEST.key => Some(GroupProtocol::Consumer),
+        key if key == SHARE_GROUP_HEARTBEAT_REQUEST.key => Some(GroupProtocol::Share),
+        key if key == STREAMS_GROUP_HEARTBEAT_REQUEST.key => Some(GroupProtocol::Streams),
+        _ => Some(GroupProtocol::Classic),
     }
 }
 

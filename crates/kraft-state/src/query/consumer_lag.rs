@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use foldhash::HashMap;
 use kraft_protocol::util::{ConnectionId, Name, Timestamp};
 
+use crate::facts::group::GroupProtocol;
 use crate::facts::{ClientKey, TopicPartition};
 use crate::model::group::consumer_group::ConsumerGroup;
 use crate::model::group::members::GroupMember;
@@ -152,7 +153,7 @@ impl State {
             known.extend(member.partitions.as_deref().unwrap_or_default());
         }
         // Share groups and streams groups assign partitions in other ways.
-        if matches!(group.protocol, Some("share" | "streams")) {
+        if matches!(group.protocol, Some(GroupProtocol::Share | GroupProtocol::Streams)) {
             topics.clear();
         }
 

@@ -10,7 +10,7 @@ use kraft_protocol::util::{BoundedMap, Name, NameKind};
 use super::group_history::{record_lag, record_state};
 use super::rebalance;
 use crate::facts::group::{
-    CLASSIC_PROTOCOL, DUPLICATE_INSTANCE_ERRORS, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
+    DUPLICATE_INSTANCE_ERRORS, GroupProtocol, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
 };
 use crate::facts::{
     DescribedGroup, Facts, GroupRequest, GroupResponse, LeavingMember, MemberAction, MemberId, PendingGroupRequest,
@@ -263,7 +263,7 @@ fn record_protocol(facts: &Facts, request: &PendingGroupRequest, response: &Grou
         return;
     };
     let group = state.groups.entry(request.group);
-    if protocol != CLASSIC_PROTOCOL {
+    if protocol != GroupProtocol::Classic {
         group.record_protocol(protocol);
         group.assignor = request.assignors.or(group.assignor);
         return;

@@ -7,7 +7,7 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{Name, TimeDelta, Timestamp};
 
-use crate::facts::group::{CLASSIC_PROTOCOL, MEMBER_ID_REQUIRED, REBALANCE_IN_PROGRESS, protocol_of};
+use crate::facts::group::{GroupProtocol, MEMBER_ID_REQUIRED, REBALANCE_IN_PROGRESS, protocol_of};
 use crate::facts::{Facts, GroupRequest, GroupResponse, MemberAction, MemberId, PendingGroupRequest, TopicPartition};
 use crate::model::group::rebalance::{Assignee, JoinStage, MemberLabel, RebalanceStart, RebalanceTrigger, TriggerKind};
 use crate::state::State;
@@ -222,7 +222,7 @@ pub(super) fn on_success(
             .groups
             .rebalances
             .abandon(request.group, request.time - REORDERING),
-        _ if protocol_of(facts.kind).is_some_and(|protocol| protocol != CLASSIC_PROTOCOL) => {
+        _ if protocol_of(facts.kind).is_some_and(|protocol| protocol != GroupProtocol::Classic) => {
             on_epoch(facts, request, response, assigned, state);
         }
         _ => {}

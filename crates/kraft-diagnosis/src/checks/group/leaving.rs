@@ -3,7 +3,7 @@
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::messages::JOIN_GROUP_REQUEST;
 use kraft_protocol::util::{FindingId, Name, NameKind, PduRef, TimeDelta};
-use kraft_state::facts::group::{UNKNOWN_MEMBER_ERRORS, protocol_of};
+use kraft_state::facts::group::{GroupProtocol, UNKNOWN_MEMBER_ERRORS, protocol_of};
 use kraft_state::facts::{
     ClientKey, GroupRequest, GroupResponse, MemberAction, MemberId, MemberTimeouts, PendingGroupRequest, RequestInfo,
 };
@@ -396,10 +396,10 @@ fn session_remedies(context: &Context, group: Name) -> SessionRemedies {
     }
     let of_group = || context.state.groups.all.get(&group)?.protocol;
     match protocol_of(context.facts.kind).or_else(of_group) {
-        Some("consumer") => naming!("the brokers' group.consumer.session.timeout.ms"),
-        Some("share") => naming!("the brokers' group.share.session.timeout.ms"),
-        Some("streams") => naming!("the brokers' group.streams.session.timeout.ms"),
-        _ => naming!("`session.timeout.ms`"),
+        Some(GroupProtocol::Consumer) => naming!("the brokers' group.consumer.session.timeout.ms"),
+        Some(GroupProtocol::Share) => naming!("the brokers' group.share.session.timeout.ms"),
+        Some(GroupProtocol::Streams) => naming!("the brokers' group.streams.session.timeout.ms"),
+        Some(GroupProtocol::Classic) | None => naming!("`session.timeout.ms`"),
     }
 }
 

@@ -8,6 +8,7 @@ use super::history::GroupHistory;
 use super::members::{GroupMember, GroupMembers};
 use super::partitions::{GroupPartitions, MAX_PARTITIONS};
 use super::progress::GroupProgress;
+use crate::facts::group::GroupProtocol;
 use crate::facts::{ClientKey, MemberId, TopicPartition};
 use crate::model::occurrences::ClientOccurrences;
 use crate::thresholds::{MIN_OUTAGE_TIME, MONITORING_INTERVAL, REPEATED, STALE};
@@ -37,8 +38,8 @@ pub struct Assignment {
 /// The state of one consumer group.
 #[derive(Debug, Default)]
 pub struct ConsumerGroup {
-    /// The group protocol: `classic`, `consumer`, `share` or `streams`; `None` if only commits were captured.
-    pub protocol: Option<&'static str>,
+    /// The group protocol; `None` if only commits were captured.
+    pub protocol: Option<GroupProtocol>,
     /// The assignor; `None` if it was not captured, or if the coordinator uses its default, which no message names.
     pub assignor: Option<Name>,
     /// Whether the members are known not to be consumers, like the workers of Kafka Connect.
@@ -87,7 +88,7 @@ pub struct ConsumerGroup {
 
 impl ConsumerGroup {
     /// Records the protocol that a response proves. An assignor belongs to one protocol.
-    pub(crate) fn record_protocol(&mut self, protocol: &'static str) {
+    pub(crate) fn record_protocol(&mut self, protocol: GroupProtocol) {
         if self.protocol.replace(protocol) != Some(protocol) {
             self.assignor = None;
         }
