@@ -17,8 +17,8 @@ use crate::thresholds::WINDOW;
 /// The number of partitions that take about as much memory as a client or a group itself.
 const PARTITIONS_PER_OWNER: usize = 5;
 
-/// The maximum number of evicted clients and groups whose keys are kept. Once it is reached, this module stops
-/// evicting, and only the limits of the individual maps apply.
+/// The maximum number of evicted clients and groups whose keys are kept. Once it is reached, no more of them
+/// are evicted whole, and only the limits of the individual maps apply.
 const MAX_EVICTED: usize = 1_000_000;
 
 /// Some clients and groups.

@@ -1,7 +1,7 @@
 //! Evicts departed clients and empty groups, before they can crowd out active clients and groups.
 //!
 //! All state of a client or group is evicted at once, and only its key remains. A client or group that comes back after
-//! its eviction is likely to come back again, so this module does not evict it a second time.
+//! its eviction is likely to come back again, so it is not evicted a second time.
 
 use foldhash::{HashMap, HashSet};
 

@@ -148,8 +148,8 @@ impl ClusterChanges {
         self.folded.evictions()
     }
 
-    /// Records a change of `subject`, which has the name of its topic if that is known. Returns `None` if an earlier message
-    /// has shown the same change, or if it is folded into another one.
+    /// Records a change of `subject`, which has the name of its topic if that is known. Returns `None` if an earlier
+    /// message has shown the same change, or if it is folded into another one.
     pub(crate) fn record(
         &mut self,
         subject: ChangeSubject,
