@@ -12,7 +12,10 @@ use super::imports::{Import, ModulePath, imports_of_crate, imports_of_files};
 /// The crates with several layers, and those layers from the lowest. All other modules of a crate are at the place of `*`.
 const LAYERS: [(&str, &[&str]); 3] = [
     ("kraft-protocol", &["util", "bytes", "views", "schema", "decode", "*"]),
-    ("kraft-state", &["thresholds", "facts", "*"]),
+    (
+        "kraft-state",
+        &["thresholds", "facts", "model", "state", "query", "update"],
+    ),
     ("kraft-diagnosis", &["*", "checks"]),
 ];
 
@@ -135,7 +138,7 @@ fn a_subject_of_the_checks_uses_only_the_rules_of_another() {
 #[test]
 fn the_dissector_uses_no_state_of_the_diagnosis() {
     const DISSECTOR: [&str; 4] = [
-        "kraft-state/src/pdu/conversation.rs",
+        "kraft-state/src/update/pdu/conversation.rs",
         "kraft-analysis/src/classify.rs",
         "kraft-analysis/src/read.rs",
         "kraft-analysis/src/snapshot.rs",
