@@ -52,7 +52,7 @@ impl Row for GroupRow {
         word("state", "State", Main(4), GroupRow::state_name),
         problem(),
         word("protocol", "Protocol", IfRoom(5), |row, state| {
-            row.group(state)?.protocol
+            Some(row.group(state)?.protocol?.name())
         }),
         named("assignor", "Assignor", IfRoom(6), |row, state| {
             Some(row.group(state)?.assignor?.into())

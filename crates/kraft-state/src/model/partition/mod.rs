@@ -1,0 +1,104 @@
+//! The state of topics and partitions, and of each consumer and producer in them.
+
+pub(crate) mod acknowledged;
+pub(crate) mod appends;
+pub(crate) mod consumed;
+pub(crate) mod lag_trend;
+pub(crate) mod lags;
+pub(crate) mod lifetimes;
+pub(crate) mod log_end;
+pub(crate) mod produced;
+pub(crate) mod producer_account;
+pub(crate) mod reader_account;
+pub(crate) mod rejections;
+pub(crate) mod replicas;
+pub(crate) mod topic;
+mod transactions;
+pub(crate) mod truncation;
+
+use kraft_protocol::util::{BoundedMap, Cache, Name};
+
+use self::acknowledged::AcknowledgedOffsets;
+use self::appends::Appends;
+use self::consumed::ConsumedPartition;
+use self::lags::FetchLags;
+use self::lifetimes::TopicLifetimes;
+use self::log_end::LogEnds;
+use self::produced::ProducedPartition;
+use self::producer_account::ProducerAccounts;
+use self::reader_account::ReaderAccounts;
+use self::rejections::RejectionsByProducer;
+use self::replicas::ReplicaSets;
+use self::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
+use self::truncation::Truncation;
+use crate::facts::{ClientKey, TopicPartition};
+
+/// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
+const MAX_PAIRS: usize = 200_000;
+/// The maximum number of partitions whose offsets are compared across producers.
+const MAX_ACKNOWLEDGED: usize = 20_000;
+
+/// The state of all topics and partitions, and of their producers and consumers.
+#[derive(Debug, Default)]
+pub struct PartitionState {
+    /// The lag of each partition in each Fetch response.
+    pub lags: FetchLags,
+    /// The number of records and their offsets for each partition in each Produce request.
+    pub appends: Appends,
+    /// The partitions that each client consumes.
+    pub consumed: ConsumedPartitions,
+    /// The topics that each consumer has asked for on a connection without a captured response.
+    pub unanswered_fetches: Cache<(ClientKey, Name), (), MAX_PAIRS>,
+    /// The partitions that each client produces to.
+    pub produced: ProducedPartitions,
+    /// The delivery counts of consumers, followers and share groups. They are only kept for a report.
+    pub reader_accounts: ReaderAccounts,
+    /// The delivery counts of producers. They are only kept for a report.
+    pub producer_accounts: ProducerAccounts,
+    /// The rejected batches that were not sent again. They are only kept for a report, and outlast their producer.
+    pub rejections: RejectionsByProducer,
+    /// The end offsets of partitions, according to ListOffsets and Produce responses.
+    pub log_ends: LogEnds,
+    /// The acknowledged offsets of each partition, from all producers. They are only kept for a report.
+    pub(crate) acknowledged: Cache<TopicPartition, AcknowledgedOffsets, MAX_ACKNOWLEDGED>,
+    /// The deletions and the ids of topics.
+    pub lifetimes: TopicLifetimes,
+    /// The partitions whose log was truncated.
+    pub truncations: Truncations,
+    /// The replicas and the ISR of each partition.
+    pub replicas: ReplicaSets,
+    /// The number of partitions of each topic.
+    pub topic_sizes: TopicSizes,
+    /// The topics that have a persistent error in Metadata responses.
+    pub failing_topics: FailingTopics,
+    /// The topics that any consumer has fetched.
+    pub consumed_topics: ConsumedTopics,
+    /// The commits and fetches from which the names of topic ids may follow.
+    pub inferred_topics: InferredTopics,
+    /// How often the state of topic ids was merged into that of their names.
+    pub(crate) topic_merges: u32,
+}
+
+impl PartitionState {
+    /// The number of evicted entries whose loss may hide a problem.
+    pub(crate) fn evicted(&self) -> u64 {
+        self.failing_topics.evictions()
+            + self.consumed.evictions()
+            + self.produced.evictions()
+            + self.rejections.evictions()
+            + self.truncations.evictions()
+            + self.replicas.evicted()
+            + self.reader_accounts.evictions()
+            + self.log_ends.evicted()
+            + self.topic_sizes.evictions()
+            + self.consumed_topics.evictions()
+            + self.inferred_topics.evicted()
+    }
+}
+
+/// The partitions that each client consumes.
+pub(crate) type ConsumedPartitions = BoundedMap<(ClientKey, TopicPartition), ConsumedPartition, MAX_PAIRS>;
+/// The partitions that each client produces to.
+pub(crate) type ProducedPartitions = BoundedMap<(ClientKey, TopicPartition), ProducedPartition, MAX_PAIRS>;
+/// The partitions whose log was truncated.
+pub(crate) type Truncations = BoundedMap<TopicPartition, Truncation, MAX_PAIRS>;
