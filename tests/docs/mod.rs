@@ -1,6 +1,5 @@
 //! Tests that the README and the pages in `docs` are true.
 
-mod compatibility;
 mod example;
 mod incident;
 #[cfg(feature = "plugin")]

@@ -23,9 +23,6 @@ const DECODER_CHECKS: [&str; 6] = [
     "unknown_correlation_id",
 ];
 
-/// The rules that earlier versions had. Tests and `--allow` may still name them, but no entry has them.
-const DELETED_RULES: [&str; 1] = ["records_dropped"];
-
 /// The name of a finding, a symptom or a check, such as `duplicate_registration`. `docs/rules.md` lists them.
 /// Dereferences to `str`.
 ///
@@ -68,7 +65,7 @@ impl RuleName {
 }
 
 fn is_entry_name(name: &str) -> bool {
-    all_rules().any(|rule| rule.info.name == name) || DELETED_RULES.contains(&name)
+    all_rules().any(|rule| rule.info.name == name)
 }
 
 fn is_diagnostic_name(name: &str) -> bool {
@@ -84,7 +81,7 @@ impl FromStr for RuleName {
     /// Looks up the name of a rule or a symptom of an [`Entry`](crate::Entry). The error suggests similar ones.
     fn from_str(name: &str) -> io::Result<RuleName> {
         let known: Vec<&str> = all_rules().map(|rule| rule.info.name).collect();
-        if let Some(name) = known.iter().chain(&DELETED_RULES).find(|known| **known == name) {
+        if let Some(name) = known.iter().find(|known| **known == name) {
             return Ok(RuleName::of_entry(name));
         }
         let is_error_code = ERROR_CODES.iter().any(|error| error.name.eq_ignore_ascii_case(name));
@@ -146,19 +143,5 @@ impl Display for RuleName {
 impl Debug for RuleName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Debug::fmt(self.as_str(), f)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_name_of_a_deleted_rule_is_still_accepted() {
-        for name in DELETED_RULES {
-            assert_eq!(name.parse::<RuleName>().expect("--allow should take it"), name);
-            assert!(RuleName::of_entry("request_failed") != name);
-            assert!(all_rules().all(|rule| rule.info.name != name));
-        }
     }
 }
