@@ -1,6 +1,8 @@
 //! The tape as a tree, for code that shows any message: the protocol tree and the exports.
 
-use super::tape::{ByteRange, FieldId, FieldValue, LocatedFault, StructView, Tape, TapeEvent, node_events, payload};
+use super::event::{ByteRange, FieldId, FieldValue, LocatedFault, TapeEvent, node_events, payload};
+use super::struct_view::StructView;
+use super::tape::Tape;
 
 /// A child of a field, or of the PDU.
 #[derive(Clone, Copy)]
