@@ -314,12 +314,6 @@ impl MessageSpec {
     pub const fn name(&self) -> &'static str {
         self.root.name
     }
-
-    /// All fields in the order of their `ord`, starting with the message itself.
-    pub fn fields(&self) -> &'static [&'static FieldSpec] {
-        let first = usize::from(self.first);
-        &super::FIELDS[first..first + usize::from(self.root.span)]
-    }
 }
 
 /// The `ord` of the field at a dotted path below `parent`. Panics if there is none.

@@ -257,32 +257,6 @@ pub fn enum_name(names: &Enumeration, value: impl Into<i64>) -> Option<&'static 
     names.iter().find(|(number, _)| *number == value).map(|(_, name)| *name)
 }
 
-impl ValueNames {
-    /// The name of a value, or `None` if it has none.
-    pub fn name_of(self, value: i64) -> Option<&'static str> {
-        match self {
-            ValueNames::ApiKeys => super::api(value.try_into().ok()?).map(|api| api.name),
-            ValueNames::ErrorCodes => error_name(value.try_into().ok()?),
-            ValueNames::MetadataRecords => super::metadata_record(value.try_into().ok()?).map(|record| record.name()),
-            ValueNames::Enumeration(names) | ValueNames::Special(names) => enum_name(names, value),
-            ValueNames::None | ValueNames::DirectoryIds | ValueNames::TopicIds => None,
-        }
-    }
-
-    /// Iterates over all values that have a name, in ascending order.
-    pub fn all(self) -> impl Iterator<Item = (i64, &'static str)> {
-        // An enumeration lists its values. The other tables are probed over a range that covers them.
-        let mut listed: &Enumeration = &[];
-        let mut probed = 0..0;
-        match self {
-            ValueNames::Enumeration(names) | ValueNames::Special(names) => listed = names,
-            _ => probed = -8..256,
-        }
-        let found = probed.filter_map(move |value| Some((value, self.name_of(value)?)));
-        listed.iter().copied().chain(found)
-    }
-}
-
 /// The name of an error code (Kafka's `Errors`, -1 to 136).
 pub(crate) fn error_name(code: i16) -> Option<&'static str> {
     ErrorCode::from_code(code.into()).map(|error| error.name)

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::errors::{write_error_name, write_errors, write_first_error};
+use super::errors::{write_error_name, write_first_error};
 use super::partition_sets::write_partitions_of;
 use super::phrases::{self, write_short};
 use super::{endpoint, feature};
@@ -64,16 +64,6 @@ static IDENTIFYING_INDEX: [u8; schema::FIELDS.len()] = {
     indexes
 };
 
-/// Summarizes any message by its identifying fields, followed by its first error or else by its first array:
-/// `, group orders, member m-1, orders and 2 more topics`.
-pub(crate) fn write_message(message: &'static MessageSpec, view: &StructView, names: &NameTable, out: &mut String) {
-    write_identifying_fields(*view, names, out);
-    let failed = write_errors(*view, out);
-    if !failed {
-        write_first_array(message, view, names, out);
-    }
-}
-
 /// Summarizes a message that was not decoded to its end by its identifying fields, and its first error or else its first
 /// topic: `, replica 2, topic orders`. It counts nothing, and draws no conclusion from a missing field.
 pub fn write_incomplete_message(view: &StructView, names: &NameTable, out: &mut String) {
@@ -112,54 +102,6 @@ pub(crate) fn write_identifying_fields(view: StructView, names: &NameTable, out:
     }
 }
 
-/// Writes the first element and the length of the first non-empty array: `, orders and 2 more topics`.
-fn write_first_array(message: &'static MessageSpec, view: &StructView, names: &NameTable, out: &mut String) {
-    let non_empty = view.arrays().filter(|(_, count)| *count > 0);
-    let Some((ord, count)) = non_empty.min_by_key(|(ord, _)| *ord) else {
-        return;
-    };
-    let array = message.fields()[usize::from(ord)];
-    let FieldType::Array(element) = array.kind else {
-        return;
-    };
-
-    let original_length = out.len();
-    out.push_str(", ");
-    let element_start = out.len();
-    write_first_element(message, element, view, ord, names, out);
-    if out.len() == element_start {
-        out.truncate(original_length);
-        return;
-    }
-
-    // Only the short title of a struct makes a good noun.
-    const MAX_NOUN_WORDS: usize = 2;
-    if matches!(element.kind, FieldType::Struct(_)) && element.title.split(' ').count() <= MAX_NOUN_WORDS {
-        phrases::write_and_more_titles(count.into(), element.title, array.title, out);
-    } else {
-        phrases::write_and_more(count.into(), "", "", out);
-    }
-}
-
-fn write_first_element(
-    message: &'static MessageSpec,
-    element: &FieldSpec,
-    view: &StructView,
-    array_ord: u16,
-    names: &NameTable,
-    out: &mut String,
-) {
-    if matches!(element.kind, FieldType::Struct(_)) {
-        if let Some(first) = view.structs(array_ord).next() {
-            super::write_struct_summary(message.field_id(array_ord + 1), &first, None, names, out);
-        }
-    } else if element.style == FieldStyle::Plain {
-        if let Some(first) = view.values(array_ord).next() {
-            write_value(element, &first, names, out);
-        }
-    }
-}
-
 /// Whether a value can identify anything. A negative id, an empty string and a UUID of zeros cannot.
 pub(super) fn is_set(value: &FoundValue) -> bool {
     match value.value {
@@ -177,7 +119,7 @@ fn write_labeled_value(label: &str, field: &FieldSpec, value: &FoundValue, names
     write_value(field, value, names, out);
 }
 
-fn write_value(field: &FieldSpec, value: &FoundValue, names: &NameTable, out: &mut String) {
+pub(super) fn write_value(field: &FieldSpec, value: &FoundValue, names: &NameTable, out: &mut String) {
     match value.value {
         FieldValue::Int(number) => match field.names.name_of(number) {
             Some(name) => out.push_str(name),

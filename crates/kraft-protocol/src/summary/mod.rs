@@ -10,6 +10,7 @@ mod context;
 mod coordinator;
 mod endpoint;
 mod errors;
+mod fallback;
 mod feature;
 mod fetch;
 pub mod generic;
@@ -17,6 +18,7 @@ mod group_heartbeats;
 mod groups;
 mod header;
 mod heartbeat;
+mod labels;
 mod metadata_records;
 mod offsets;
 mod partition_sets;
@@ -35,16 +37,16 @@ mod versions;
 
 pub use context::{SentRecords, SummaryContext};
 pub use header::{write_api, write_header};
+pub use labels::write_label;
 pub use phrases::METADATA_TOPIC;
 
 use std::fmt::Write;
 
-use crate::bytes::{FieldId, FoundValue, StructView};
+use crate::bytes::StructView;
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{FieldSpec, FieldStyle, MessageSpec};
-use crate::util::NameTable;
 use crate::util::text::write_number;
-use crate::views::{self, AnyMessage, Body, View};
+use crate::views::{AnyMessage, Body};
 
 /// Writes the fields that identify a message, or its result. In the Info column, this follows the API, version and
 /// direction. The message must be complete; for others, see [`generic::write_incomplete_message`].
@@ -133,7 +135,7 @@ fn write_cluster_summary(message: &'static MessageSpec, view: &StructView, conte
             out.push_str(", ");
             generic::write_struct(view.id(), view, None, context.names, out);
         }
-        _ => generic::write_message(message, view, context.names, out),
+        _ => fallback::write_message(message, view, context.names, out),
     }
 }
 
@@ -146,55 +148,6 @@ pub fn write_throttle(view: &StructView, out: &mut String) {
         out.push_str(", throttled for ");
         write_number(ms, out);
         out.push_str(" ms");
-    }
-}
-
-/// Writes the label of a struct after its title: `: orders-3`. Writes nothing if the label is empty. `topic` is the
-/// one that the struct is about (see [`generic::topic_inside`]). `names` has the names of topic ids.
-pub fn write_label(id: FieldId, view: &StructView, topic: Option<FoundValue>, names: &NameTable, out: &mut String) {
-    let original_length = out.len();
-    out.push_str(": ");
-    let label_start = out.len();
-    write_struct_summary(id, view, topic, names, out);
-    if out.len() == label_start {
-        out.truncate(original_length);
-    }
-}
-
-/// Writes the label of a struct, without a separator.
-pub(crate) fn write_struct_summary(
-    id: FieldId,
-    view: &StructView,
-    topic: Option<FoundValue>,
-    names: &NameTable,
-    out: &mut String,
-) {
-    if let Some(api) = view.cast::<views::api_versions_response::SupportedApi>() {
-        versions::supported_api(api, out);
-    } else if let Some(feature) = view.cast::<views::api_versions_response::SupportedFeature>() {
-        versions::supported_feature(feature, out);
-    } else if let Some(feature) = view.cast::<views::api_versions_response::FinalizedFeature>() {
-        versions::finalized_feature(feature, out);
-    } else if let Some(listener) = view.cast::<views::broker_registration_request::Listener>() {
-        registration::listener(listener, out);
-    } else if let Some(feature) = view.cast::<views::broker_registration_request::Feature>() {
-        registration::supported_feature(feature, out);
-    } else if let Some(node) = view.cast::<views::QuorumNode>() {
-        quorum::node(node, out);
-    } else if let Some(replica) = view.cast::<views::ReplicaProgress>() {
-        quorum::replica(replica, out);
-    } else if let Some(marker) = view.cast::<views::write_txn_markers_request::Marker>() {
-        transactions::marker(marker, out);
-    } else if let Some(topic) = view.cast::<views::TopicCreation>() {
-        topics::creation(topic, out);
-    } else if let Some(entry) = view.cast::<views::ClientQuotaEntry>() {
-        quotas::entry(entry, out);
-    } else if let Some(member) = view.cast::<views::join_group_response::Member>() {
-        groups::joined_member(member, names, out);
-    } else if let Some(member) = view.cast::<views::sync_group_request::Assignment>() {
-        groups::member_assignment(member, names, out);
-    } else {
-        generic::write_struct(id, view, topic, names, out);
     }
 }
 
@@ -249,6 +202,7 @@ fn write_time(ms: i64, out: &mut String) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::bytes::FieldId;
     use crate::schema;
     use crate::schema::messages::*;
 

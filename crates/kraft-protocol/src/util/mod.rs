@@ -13,9 +13,10 @@ mod time;
 
 pub use bounded::{BoundedMap, Cache};
 pub use cursor::SearchCursor;
+pub use name::handle::{Endpoint, Name, NameKind};
 pub use name::namespace::NameOrigin;
 pub use name::topic_list::TopicList;
-pub use name::{Endpoint, Name, NameKind, NameTable, RedactableText, TextSink, is_loopback, truncate_name};
+pub use name::{NameTable, RedactableText, TextSink, is_loopback, truncate_name};
 pub use numbered::NumberedList;
 pub use pdu::{ConnectionId, Direction, FindingId, FrameRef, PduId, PduRef};
 pub use ranges::OffsetRanges;

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use foldhash::HashMap;
 
-use super::{Endpoint, Name, NameKind};
+use super::handle::{Endpoint, Name, NameKind};
 use crate::util::pdu::{PduId, PduRef};
 
 /// The maximum number of pairs of a name and a server without a cluster id. Further names are not found to be mixed.
