@@ -9,11 +9,11 @@ use kraft_capture::Decoder;
 use kraft_export::{Decoded, Validity};
 
 use crate::arguments::DecodeArguments;
+use crate::exit_status::{EXIT_INCOMPLETE, EXIT_PROBLEMS};
 use crate::export::Output;
 use crate::files::is_stdin;
 use crate::hex::{self, MAX_INPUT_BYTES};
 use crate::messages::{open, print_message};
-use crate::{EXIT_INCOMPLETE, EXIT_PROBLEMS};
 
 /// The first bytes of pcap files in both byte orders and resolutions, and of pcapng files.
 const CAPTURE_MAGICS: [u32; 5] = [0xa1b2_c3d4, 0xd4c3_b2a1, 0xa1b2_3c4d, 0x4d3c_b2a1, 0x0a0d_0d0a];

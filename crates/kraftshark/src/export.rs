@@ -8,10 +8,11 @@ use kraft_capture::{NameSearchEvent, Reader, ReaderProgress};
 use kraft_report::NotRead;
 
 use crate::arguments::{BaselineArguments, ExportInput, MessagesArguments};
+use crate::exit_status::EXIT_INCOMPLETE;
 use crate::files::{is_pipe, reader_of};
 use crate::messages::print_message;
+use crate::pipe;
 use crate::progress::DelayedBar;
-use crate::{EXIT_INCOMPLETE, pipe};
 
 /// The size of the output buffer in bytes, which is that of a pipe on Linux.
 pub(crate) const OUTPUT_BUFFER_SIZE: usize = 64 << 10;

@@ -12,6 +12,7 @@ mod capture;
 #[cfg(test)]
 mod completions;
 mod decode;
+mod exit_status;
 mod export;
 mod extract;
 mod files;
@@ -34,19 +35,9 @@ use clap::Parser;
 use kraft_report::{NotReadReason, Report, RuleName, Style};
 
 use crate::arguments::{Action, CaptureArguments, CheckLevel, CommandLine, ReportArguments};
+use crate::exit_status::{EXIT_FAILURE, EXIT_INCOMPLETE, EXIT_PROBLEMS};
 use crate::files::is_pipe;
 use crate::messages::print_message;
-
-/// The exit status with `--check` if there is a problem, and of `decode` for a malformed message.
-const EXIT_PROBLEMS: u8 = 1;
-/// The exit status if a file cannot be read or written. clap uses the same one for wrong usage.
-const EXIT_FAILURE: u8 = 2;
-/// The exit status with `--check` if some traffic could not be read, or there is no Kafka traffic. The exports use the
-/// same status in these cases, and `decode` uses it if some bytes could not be checked.
-const EXIT_INCOMPLETE: u8 = 3;
-/// The exit status of `capture --check` if the program has not succeeded, whatever the report says.
-#[cfg(target_os = "linux")]
-const EXIT_PROGRAM_FAILED: u8 = 4;
 
 /// Runs the command with the arguments of this process, and returns its exit status. Errors go to standard error.
 pub fn main() -> ExitCode {
@@ -143,7 +134,7 @@ fn run_capture(arguments: CaptureArguments) -> io::Result<ExitCode> {
 
     let status = print_and_check(&report, &arguments)?;
     if outcome.has_program_failed && arguments.options.check.is_some() {
-        return Ok(ExitCode::from(EXIT_PROGRAM_FAILED));
+        return Ok(ExitCode::from(exit_status::EXIT_PROGRAM_FAILED));
     }
     Ok(status)
 }
