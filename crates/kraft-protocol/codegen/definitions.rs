@@ -4,6 +4,8 @@
 
 use serde_json::{Map, Value};
 
+use super::types::{FilterType, MessageKind, Primitive};
+
 /// A range of versions, including both ends; `None` for no version.
 pub(crate) type VersionRange = Option<(i16, i16)>;
 
@@ -11,8 +13,7 @@ pub(crate) type VersionRange = Option<(i16, i16)>;
 pub(crate) struct MessageDef {
     /// Kafka's name, `FetchRequest`.
     pub name: String,
-    /// `request`, `response`, `metadata`, `coordinator-key`, `coordinator-value`, `data`, `header` or `around`.
-    pub kind: String,
+    pub kind: MessageKind,
     /// API key of a request or response, type of a metadata or coordinator record.
     pub key: Option<i16>,
     /// The internal topic of a coordinator's key or value.
@@ -65,17 +66,11 @@ impl FieldDef {
     pub(crate) fn base_type(&self) -> &str {
         self.element_type().unwrap_or(&self.kind)
     }
-}
 
-/// All types except structs.
-const PRIMITIVE_TYPES: [&str; 19] = [
-    "bool", "int8", "int16", "uint16", "int32", "uint32", "int64", "float64", "uuid", "string", "bytes", "records",
-    "rest", "tags", "uvarint", "varint", "varlong", "none", "crc",
-];
-
-/// Whether a type is not a struct.
-pub(crate) fn is_primitive(kind: &str) -> bool {
-    PRIMITIVE_TYPES.contains(&kind)
+    /// The [base type](Self::base_type), or `None` if it is a struct.
+    pub(crate) fn primitive(&self) -> Option<Primitive> {
+        Primitive::parse(self.base_type())
+    }
 }
 
 /// Parses a file of definitions. `file` is its name, for error messages.
@@ -108,24 +103,38 @@ pub(crate) struct GeneratedDef {
     pub constant: Option<String>,
     /// The name in the protocol tree.
     pub title: String,
-    /// A variant of `FilterType`, or `ErrorCode`.
-    pub kind: String,
+    pub filter_type: FilterType,
+    /// Whether the values have the names of Kafka's errors.
+    pub is_error_code: bool,
     /// The text for the status bar.
     pub description: String,
 }
 
 /// Parses `generated.json`.
 pub(crate) fn parse_generated(text: &str) -> Vec<GeneratedDef> {
-    const FILE: &str = "generated.json";
-    let list: Vec<Map<String, Value>> = serde_json::from_str(text).unwrap_or_else(|error| panic!("{FILE}: {error}"));
-    let parse = |object: &Map<String, Value>| GeneratedDef {
-        constant: object.get("constant").and_then(Value::as_str).map(str::to_owned),
-        filter: required_string(object, "filter", FILE),
-        title: required_string(object, "title", FILE),
-        kind: required_string(object, "type", FILE),
-        description: required_string(object, "description", FILE),
+    let list: Vec<Map<String, Value>> =
+        serde_json::from_str(text).unwrap_or_else(|error| panic!("{GENERATED_FILE}: {error}"));
+    list.iter().map(parse_generated_filter).collect()
+}
+
+const GENERATED_FILE: &str = "generated.json";
+
+fn parse_generated_filter(object: &Map<String, Value>) -> GeneratedDef {
+    let kind = required_string(object, "type", GENERATED_FILE);
+    let is_error_code = kind == "ErrorCode";
+    let filter_type = if is_error_code {
+        FilterType::Int16
+    } else {
+        FilterType::parse(&kind).unwrap_or_else(|| panic!("{GENERATED_FILE}: type {kind} is not known"))
     };
-    list.iter().map(parse).collect()
+    GeneratedDef {
+        constant: object.get("constant").and_then(Value::as_str).map(str::to_owned),
+        filter: required_string(object, "filter", GENERATED_FILE),
+        title: required_string(object, "title", GENERATED_FILE),
+        filter_type,
+        is_error_code,
+        description: required_string(object, "description", GENERATED_FILE),
+    }
 }
 
 /// The JSON keys that a message may have.
@@ -170,11 +179,12 @@ fn parse_message(value: &Value, file: &str) -> MessageDef {
     let name = required_string(object, "name", file);
     let location = format!("{file}, {name}");
     check_keys(object, MESSAGE_KEYS, &location);
+    let kind = required_string(object, "type", &location);
 
     let message = MessageDef {
         name,
         versions: parse_versions(object, "versions", &location),
-        kind: required_string(object, "type", &location),
+        kind: MessageKind::parse(&kind).unwrap_or_else(|| panic!("{location}: type {kind} is not known")),
         key: object.get("apiKey").map(|key| parse_api_key(key, &location)),
         topic: object.get("topic").and_then(Value::as_str).map(str::to_owned),
         listeners: array(object, "listeners")
@@ -253,7 +263,7 @@ fn check_fields(fields: &[FieldDef], message: &MessageDef, parent: &str) {
 
         assert!(field.versions.is_some(), "{location} is in no version");
         assert!(
-            is_primitive(kind) == field.fields.is_empty(),
+            field.primitive().is_some() == field.fields.is_empty(),
             "{location}: {kind} is an unknown type, or a struct without fields"
         );
         assert!(
@@ -272,16 +282,18 @@ fn check_fields(fields: &[FieldDef], message: &MessageDef, parent: &str) {
             );
         }
 
-        let may_be_null = message.kind == "framing"
+        let may_be_null = message.kind == MessageKind::Framing
             || field.element_type().is_some()
-            || matches!(kind, "string" | "bytes" | "records")
-            || !is_primitive(kind);
+            || matches!(
+                field.primitive(),
+                None | Some(Primitive::String | Primitive::Bytes | Primitive::Records)
+            );
         assert!(
             field.nullable.is_none() || may_be_null,
             "{location}: {kind} cannot be null"
         );
         assert!(
-            !field.classic || kind == "string",
+            !field.classic || field.primitive() == Some(Primitive::String),
             "{location}: only strings have a classic form"
         );
 

@@ -7,6 +7,7 @@ mod descriptions;
 mod emit;
 mod naming;
 mod overlay;
+mod types;
 mod views;
 
 /// Returns the name and the code of each file. `read` returns the content of a file in `src/schema`.

@@ -8,8 +8,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::definitions::{FieldDef, MessageDef, is_primitive};
+use super::definitions::{FieldDef, MessageDef};
 use super::overlay;
+use super::types::MessageKind;
 
 /// Short names that are used for several types, each with the type that keeps the name. This table keeps filter names
 /// stable when Kafka adds fields.
@@ -106,7 +107,7 @@ impl PlainNames {
         let mut classes = HashMap::new();
         let mut plain = HashSet::new();
         for message in messages {
-            if matches!(message.kind.as_str(), "framing" | "header") {
+            if matches!(message.kind, MessageKind::Framing | MessageKind::Header) {
                 continue;
             }
             visit_short_names(&message.fields, &[], &mut |short, class| {
@@ -217,7 +218,7 @@ fn short_field_name(path: &[String], field: &FieldDef) -> String {
 
 fn short_element_name(path: &[String], array: &FieldDef) -> String {
     let name = snake_case(&element_name(array));
-    if is_primitive(array.base_type()) {
+    if array.primitive().is_some() {
         prefix_with_parent(path, &name)
     } else {
         name
@@ -264,7 +265,7 @@ pub(crate) fn element_name(array: &FieldDef) -> String {
     }
     match singular(&array.name) {
         Some(name) => name,
-        None if is_primitive(array.base_type()) => format!("{}Element", array.name),
+        None if array.primitive().is_some() => format!("{}Element", array.name),
         None => array.base_type().to_owned(),
     }
 }
