@@ -16,7 +16,7 @@ use kraft_state::Reassembly;
 
 use super::convert::byte_slice;
 use super::frames::{Fingerprints, FrameNumbers};
-use super::late_fields::warn_of_missing_fields;
+use super::late_warnings::warn_of_missing_fields;
 use super::panics::{catch_panic, panic_for_test};
 use super::plugin::Plugin;
 use super::proto_tree::{Packet, TextBuffer};

@@ -40,6 +40,7 @@ mod exports;
 mod frames;
 mod grid;
 mod late_fields;
+mod late_warnings;
 mod object_list;
 mod objects;
 mod option_arguments;

@@ -13,6 +13,7 @@ use kraft_report::{EvidenceLog, Marks, TapId, TappedPdu, Taps};
 use super::diagnosis::DiagnosisWindow;
 use super::exports::Exports;
 use super::frames::{Fingerprints, FrameNumbers};
+use super::late_fields::LateFields;
 use super::object_list::ObjectList;
 use super::panics::{catch_panic, panic_for_test};
 use super::proto_tree::TextBuffer;
@@ -55,6 +56,8 @@ pub(super) struct Plugin {
     pub(super) marks: Marks,
     /// The state of `-z kraft,records` and the like.
     pub(super) exports: Exports,
+    /// The fields that tshark reads before they are complete.
+    pub(super) late_fields: LateFields,
     /// The state of *Export Objects*.
     pub(super) objects: ObjectList,
     /// The content of the Diagnosis window.

@@ -162,8 +162,8 @@ pub(super) fn closed_sessions() -> u64 {
     CLOSED_SESSIONS.load(Ordering::Relaxed)
 }
 
-/// Frees the state when the capture file is closed. The exports that tshark has not finished go on in its next session,
-/// and so do the marks if `keeps_marks` is set.
+/// Frees the state when the capture file is closed. The exports that tshark has not finished go on in its next session.
+/// So do its late fields, and the marks if `keeps_marks` is set.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_file_closed(keeps_marks: c_int) {
     let exports = catch_panic(|| {
@@ -175,6 +175,9 @@ extern "C" fn kraft_file_closed(keeps_marks: c_int) {
         }
         if keeps_marks != 0 {
             with_plugin(|plugin| plugin.marks = closed.marks);
+        }
+        if let Some(late_fields) = closed.late_fields.for_next_session() {
+            with_plugin(|plugin| plugin.late_fields = late_fields);
         }
         closed.exports.for_next_session(closed.analysis.state())
     });
