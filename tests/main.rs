@@ -1,7 +1,7 @@
 //! The tests that start a program, or test the documentation or the source. All others are in the crate that they test.
 //!
 //! They are one program: it is linked once, and the tests share their runs of tshark. Only `epan`, `packaging`, and parts of
-//! `cost` and `docs` need Wireshark and clang. `cargo test --no-default-features --features cli` runs the rest.
+//! `cost`, `docs` and `stored` need Wireshark and clang. `cargo test --no-default-features --features cli` runs the rest.
 
 mod bin;
 mod browser;
@@ -13,3 +13,4 @@ mod harness;
 #[cfg(feature = "plugin")]
 mod packaging;
 mod source;
+mod stored;

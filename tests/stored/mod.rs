@@ -1,0 +1,26 @@
+//! Tests that the files which users have stored with earlier releases open whole.
+//!
+//! Each folder has what that release wrote. Never change or regenerate these files: if a test fails, so does a user's file.
+//!
+//! | file | written by |
+//! | --- | --- |
+//! | `0.6.0/report.json` | `kraftshark --json captures/faults/clients-record-without-key.pcap` |
+//! | `0.7.0/report.json` | `kraftshark --json captures/faults/report-unknown-magic-byte.pcap` |
+//! | `0.7.0/NAME.baseline` | `kraftshark baseline captures/runs/NAME.pcap` |
+//! | `0.7.0/extract.pcapng` | `kraftshark extract captures/tls/split-prefix.pcapng` |
+//! | `0.7.0/extract.COMMAND.jsonl` | `kraftshark COMMAND` for that extract |
+//! | `0.7.0/preferences` | `tshark -G currentprefs` with each preference changed; these are the plugin's lines |
+//! | `0.7.0/profile` | `install.sh`, which copies `packaging/profile/KRaft` |
+
+mod command;
+#[cfg(feature = "plugin")]
+mod plugin;
+
+use std::fs;
+
+use kraft_testing::files::in_repository;
+
+/// The text of a file in this folder.
+fn read(path: &str) -> String {
+    fs::read_to_string(in_repository("tests/stored").join(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
+}

@@ -1,0 +1,80 @@
+//! Starts tshark with stored preferences and a stored profile.
+
+use std::fs;
+
+use kraft_testing::files::in_repository;
+
+use super::read;
+use crate::harness::tshark::tshark;
+
+/// Creates a configuration profile with these files of the release 0.7.0.
+fn install_profile(profile: &str, files: &[&str]) {
+    let folder = tshark().folder(&format!(".config/wireshark/profiles/{profile}"));
+    for file in files {
+        let name = file.trim_start_matches("profile/");
+        fs::write(folder.join(name), read(&format!("0.7.0/{file}"))).expect("the home folder can be written");
+    }
+}
+
+/// The given column of each row in a file of Wireshark's user tables.
+fn column_of(file: &str, column: usize) -> Vec<String> {
+    let mut cells = Vec::new();
+    for row in read(file).lines().filter(|line| line.starts_with('"')) {
+        let cell = row.split("\",\"").nth(column).expect("each row has the column");
+        cells.push(cell.replace("\\x22", "\""));
+    }
+    cells
+}
+
+#[test]
+fn each_preference_keeps_its_value() {
+    install_profile("stored-preferences", &["preferences"]);
+    let (current, stderr) = tshark().output(&["-G", "currentprefs", "-C", "stored-preferences"]);
+    assert_eq!(stderr, "");
+
+    let stored = read("0.7.0/preferences");
+    let settings = Vec::from_iter(stored.lines().filter(|line| line.starts_with("kraft.")));
+    assert_eq!(settings.len(), 8);
+    for setting in settings {
+        // tshark prints a value that equals the default as a comment.
+        let is_set = current.lines().any(|line| line.trim_start_matches('#') == setting);
+        assert!(is_set, "{setting} is lost");
+    }
+}
+
+/// Wireshark disables a rule, a button or a graph whose filter it rejects, and leaves a column with an unknown field empty.
+#[test]
+fn the_profile_has_its_columns_and_only_valid_filters() {
+    install_profile(
+        "stored-profile",
+        &[
+            "profile/colorfilters",
+            "profile/dfilter_buttons",
+            "profile/io_graphs",
+            "profile/preferences",
+            "profile/recent",
+        ],
+    );
+    let mut filters = [
+        column_of("0.7.0/profile/dfilter_buttons", 2),
+        column_of("0.7.0/profile/io_graphs", 2),
+        column_of("0.7.0/profile/io_graphs", 6),
+    ]
+    .concat();
+    for rule in read("0.7.0/profile/colorfilters").lines() {
+        filters.extend(rule.split('@').nth(2).map(str::to_owned));
+    }
+    for column in read("0.7.0/profile/preferences").split("%Cus:").skip(1) {
+        filters.extend(column.split(':').next().map(str::to_owned));
+    }
+    filters.retain(|filter| !filter.is_empty());
+    assert_eq!(filters.len(), 38);
+
+    // tshark fails if any part of this filter is invalid.
+    let filter = format!("frame.number == 67 and (({}))", filters.join(") or ("));
+    let capture = tshark().readable_copy(&in_repository("captures/faults/report-poison-pill.pcap"));
+    let options = ["-C", "stored-profile", "-o", "gui.column.hidden:", "-2", "-Ttabs"];
+    let (row, stderr) = tshark().output(&[&options[..], &["-r", &capture, "-Y", &filter]].concat());
+    assert_eq!(stderr, "");
+    assert!(row.contains("\tconsumer-pill-1\tpill\tpill\t"), "{row}");
+}
