@@ -26,8 +26,9 @@ time         | GNU time (to measure memory)             | time                  
 pytest       | pytest (to run an example in the docs)   | python3-pytest                  | python3-pytest              | python-pytest
 jq           | jq (to run examples in the docs)         | jq                              | jq                          | jq
 codespell    | codespell (to check the spelling)        | codespell                       | codespell                   | codespell
+shellcheck   | ShellCheck (to check shell scripts)      | shellcheck                      | ShellCheck                  | shellcheck
 java         | Java (to test the Spark job)             | default-jre-headless            | java-headless               | jre-openjdk-headless
-venv         | Python with venv (to test the Spark job) | python3-venv                    | python3                     | python
+venv         | Python with venv (for ruff and PySpark)  | python3-venv                    | python3                     | python
 chromium     | Chromium (to test the web page)          | chromium                        | chromium                    | chromium
 wireshark    | Wireshark (to test its window)           | wireshark                       | wireshark                   | wireshark-qt
 Xvfb         | Xvfb (to test the window)                | xvfb                            | xorg-x11-server-Xvfb        | xorg-server-xvfb

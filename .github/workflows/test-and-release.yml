@@ -1,6 +1,6 @@
 # Runs the project's own scripts on the machines of a public forge, and the official Wireshark for Windows and macOS with the plugin.
-# A tag starting with v makes a release, if the jobs with fixed versions pass. The others depend on what Debian unstable, Chocolatey
-# and Homebrew offer that day, so they do not block it.
+# A tag starting with v makes a release, if the jobs with fixed versions pass. The others depend on what Debian unstable, Chocolatey,
+# Homebrew and the database of advisories have that day, so they do not block it.
 name: Test and release
 on:
   push:
@@ -11,7 +11,7 @@ permissions:
   contents: read
 
 jobs:
-  # A pull request gets only this job and `ubuntu`. The others take hours.
+  # A pull request gets only this job, `ubuntu`, `licenses` and `advisories`. The others take hours.
   pull-request:
     if: github.event_name == 'pull_request'
     runs-on: ubuntu-24.04
@@ -43,6 +43,21 @@ jobs:
       - uses: actions/checkout@v4
       - run: ./install.sh
       - run: ./install.sh --test
+
+  # deny.toml has the rules of these two jobs.
+  licenses:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - uses: EmbarkStudios/cargo-deny-action@v2
+        with: {arguments: --locked, command: check licenses}
+
+  advisories:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - uses: EmbarkStudios/cargo-deny-action@v2
+        with: {arguments: --locked, command: check advisories}
 
   unstable:
     if: github.event_name == 'push'
@@ -160,10 +175,11 @@ jobs:
 
   release:
     # It waits for macos, whose files it includes if they exist.
-    needs: [linux, ubuntu, linux-archive, windows-archive, static, macos]
+    needs: [linux, ubuntu, licenses, linux-archive, windows-archive, static, macos]
     if: >-
       !cancelled() && startsWith(github.ref, 'refs/tags/') && needs.linux.result == 'success' && needs.ubuntu.result == 'success'
       && needs.linux-archive.result == 'success' && needs.windows-archive.result == 'success' && needs.static.result == 'success'
+      && needs.licenses.result == 'success'
     runs-on: ubuntu-24.04
     permissions: {contents: write}
     steps:
