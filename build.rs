@@ -21,13 +21,13 @@ mod plugin {
     Debian, Ubuntu   apt install wireshark-dev libwireshark-dev pkg-config
     Fedora           dnf install wireshark-devel pkgconf-pkg-config
     Arch             pacman -S wireshark-cli pkgconf
-or run ./install.sh. (kraftshark alone does not need them: cargo build --no-default-features --features cli.)";
+or run ./install.sh. (kraftshark alone does not need them: add --no-default-features --features cli to the cargo command.)";
 
     const NO_CLANG: &str = "libclang could not read Wireshark's headers. Install it and build again:
     Debian, Ubuntu   apt install libclang-dev
     Fedora           dnf install clang-devel
     Arch             pacman -S clang
-or run ./install.sh. (kraftshark alone does not need it: cargo build --no-default-features --features cli.)";
+or run ./install.sh. (kraftshark alone does not need it: add --no-default-features --features cli to the cargo command.)";
 
     /// The folder with the C files of the interface to epan.
     const C_FOLDER: &str = "src/epan/c";

@@ -21,7 +21,7 @@ use serde_json::{Value as Json, json};
 const PDUS_PER_INPUT: usize = 12;
 
 fn main() {
-    let fuzz_dir = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let fuzz_dir = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
     for folder in [
         "healthy",
         "faults",

@@ -5,7 +5,7 @@ readonly OLDEST_WIRESHARK=4.0 NEWEST_WIRESHARK=4.6 # the minor versions that wer
 readonly FOR_COMMAND=(compiler certificates cargo)
 readonly FOR_PLUGIN=(tshark pkg-config headers libclang)
 readonly TO_BUILD=("${FOR_PLUGIN[@]}" "${FOR_COMMAND[@]}")
-readonly TO_TEST=(sharkd setpriv pytest jq)
+readonly TO_TEST=(sharkd setpriv pytest jq git)
 readonly TO_MEASURE=(valgrind time) # for the slow tests
 
 # Each need and the packages that contain it. The function `has_<need>` tests for it; without one, it is a program of that name.
@@ -25,6 +25,7 @@ valgrind     | valgrind (to count instructions)         | valgrind              
 time         | GNU time (to measure memory)             | time                            | time                        | time
 pytest       | pytest (to run an example in the docs)   | python3-pytest                  | python3-pytest              | python-pytest
 jq           | jq (to run examples in the docs)         | jq                              | jq                          | jq
+git          | git (to test cargo install --git)        | git                             | git                         | git
 codespell    | codespell (to check the spelling)        | codespell                       | codespell                   | codespell
 shellcheck   | ShellCheck (to check shell scripts)      | shellcheck                      | ShellCheck                  | shellcheck
 java         | Java (to test the Spark job)             | default-jre-headless            | java-headless               | jre-openjdk-headless

@@ -1,6 +1,7 @@
 //! Tests that the README and the pages in `docs` are true.
 
 mod example;
+mod from_git;
 mod incident;
 #[cfg(feature = "plugin")]
 pub(crate) mod pages;
