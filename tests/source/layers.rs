@@ -19,17 +19,6 @@ const LAYERS: [(&str, &[&str]); 3] = [
     ("kraft-diagnosis", &["*", "vocabulary", "engine", "judge", "checks"]),
 ];
 
-/// The crates that still have cycles.
-const CRATES_WITH_CYCLES: &[&str] = &[
-    "kraft-analysis",
-    "kraft-capture",
-    "kraft-diagnosis",
-    "kraft-protocol",
-    "kraft-report",
-    "kraft-state",
-    "kraftshark",
-];
-
 #[test]
 fn a_layer_imports_only_lower_layers() {
     let mut wrong_imports = Vec::new();
@@ -63,9 +52,6 @@ fn files_and_folders_do_not_import_each_other_in_a_cycle() {
     for package in packages {
         let imports = imports_of_crate(&package.join("src"));
         import_count += imports.len();
-        if CRATES_WITH_CYCLES.iter().any(|name| package.ends_with(name)) {
-            continue;
-        }
         for import in imports_in_cycles(&imports) {
             cycles.push(format!("{}: {import}", package.display()));
         }
