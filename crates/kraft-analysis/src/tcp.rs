@@ -4,7 +4,8 @@
 //! with [`Analysis::on_frame`].
 //! The checks for TCP events run at that end, so that they see the messages of the same segment.
 
-use kraft_net::{DecryptionOutcome, Route, Side, TcpFrame, TcpHeader, TcpStream, TimedSegment, TrackedSegment};
+use kraft_net::tls::DecryptionOutcome;
+use kraft_net::{Route, Side, TcpFrame, TcpHeader, TcpStream, TimedSegment, TrackedSegment};
 use kraft_protocol::util::{ConnectionId, FrameRef};
 use kraft_state::{State, SurveyedSegment, update_latency};
 

@@ -56,6 +56,3 @@ pub use tcp::{
     IDLE_THRESHOLD, IpHeader, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, TcpHeader, WindowScale, seen,
 };
 pub use tcp_timing::{RttEstimator, SegmentStats, StallCause, StallFrames, TcpStall, TcpTiming, TimedSegment};
-pub use tls::{
-    Certificate, DecryptionFailure, DecryptionOutcome, DecryptionStatus, MAX_SHORT_RECORD, TlsProbe, TlsSession,
-};

@@ -4,7 +4,7 @@ use std::fmt;
 
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{Sentence, say};
-use kraft_net::DecryptionFailure;
+use kraft_net::tls::DecryptionFailure;
 use kraft_protocol::schema;
 use kraft_protocol::util::{Name, NameTable, RedactableText};
 use kraft_state::{ByteAccount, Frontend, State, TlsHint, UnreadBytes, UnreadExample, UnreadReason, tls_servers};

@@ -7,7 +7,8 @@
 use std::net::SocketAddr;
 
 use kraft_net::ports::is_well_known_port;
-use kraft_net::{DecryptionFailure, DecryptionOutcome, Framer, SentPayload, Side, TcpStream, TlsSession};
+use kraft_net::tls::{DecryptionFailure, DecryptionOutcome, TlsSession};
+use kraft_net::{Framer, SentPayload, Side, TcpStream};
 
 use crate::model::capture::coverage::{ByteAccount, ReadProgress, Reassembly, UnreadExample, UnreadReason};
 use crate::model::connection::Connection;

@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use kraft_net::TlsSession;
 use kraft_net::ports::{is_common_broker_port, is_variant_of, resembles_default_port};
+use kraft_net::tls::TlsSession;
 use kraft_protocol::util::{Endpoint, Name, NameKind, is_loopback};
 
 use crate::model::connection::Connection;

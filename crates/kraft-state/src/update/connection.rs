@@ -2,7 +2,8 @@
 
 use std::net::SocketAddr;
 
-use kraft_net::{DecryptionStatus, Side};
+use kraft_net::Side;
+use kraft_net::tls::DecryptionStatus;
 use kraft_protocol::util::{ConnectionId, Endpoint};
 
 use crate::facts::ClientKey;

@@ -1,7 +1,8 @@
 //! The causes for a server that refuses connections, or does not respond to the SYN.
 
 use kraft_net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
-use kraft_net::{IcmpError, LOSS_TIMEOUT, TcpEvent, TlsSession};
+use kraft_net::tls::TlsSession;
+use kraft_net::{IcmpError, LOSS_TIMEOUT, TcpEvent};
 use kraft_protocol::util::{Endpoint, Timestamp, is_loopback};
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS};
 use kraft_state::{AdvertisedBroker, BootstrapContact, Occurrences, ServerKind, is_ipv6};

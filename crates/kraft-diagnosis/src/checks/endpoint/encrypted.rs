@@ -5,8 +5,8 @@
 //! protocol (ALPN), as HTTPS clients do, never get here. The others only count if they have a message that is too short
 //! for HTTP.
 
-use kraft_net::tls::TlsEvent;
-use kraft_net::{LOSS_TIMEOUT, MAX_SHORT_RECORD, TcpEvent, TlsSession};
+use kraft_net::tls::{MAX_SHORT_RECORD, TlsEvent, TlsSession};
+use kraft_net::{LOSS_TIMEOUT, TcpEvent};
 use kraft_protocol::util::{Endpoint, Name, TimeDelta, Timestamp};
 use kraft_state::thresholds::{
     CLOSE_AFTER_REJECTION, FAILED_AUTHENTICATION_DELAY, HANG, LATE_RESPONSE, RECONNECT, SHORTEST_CONNECT_TIMEOUT,

@@ -22,7 +22,8 @@ pub(crate) mod unanswered;
 pub(crate) mod unidentified;
 mod waiting;
 
-use kraft_net::{TcpEvent, TlsSession};
+use kraft_net::TcpEvent;
+use kraft_net::tls::TlsSession;
 use kraft_protocol::schema::messages::{FIND_COORDINATOR_RESPONSE, METADATA_RESPONSE};
 use kraft_protocol::util::FindingId;
 use kraft_state::State;

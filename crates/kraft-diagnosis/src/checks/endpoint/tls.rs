@@ -1,7 +1,6 @@
 //! TLS handshakes that fail, and connections that cannot be decrypted.
 
-use kraft_net::Certificate;
-use kraft_net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
+use kraft_net::tls::{Certificate, TlsEvent, TlsFailure, TlsFailureCause, alert};
 use kraft_protocol::util::{Endpoint, NameKind, Timestamp};
 use kraft_state::Connection;
 use kraft_state::thresholds::HANG;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use foldhash::HashSet;
-use kraft_net::DecryptionFailure;
+use kraft_net::tls::DecryptionFailure;
 use kraft_protocol::util::{Endpoint, Name, Timestamp};
 
 /// The extent of a capture, and counters for everything that could not be analyzed.

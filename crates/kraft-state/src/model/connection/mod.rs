@@ -11,7 +11,8 @@ pub(crate) mod usage;
 pub(crate) mod validation;
 mod waits;
 
-use kraft_net::{ExpectedPdus, InFlightRequests, MessageHash, Segment, Side, TcpStreams, TlsSession};
+use kraft_net::tls::TlsSession;
+use kraft_net::{ExpectedPdus, InFlightRequests, MessageHash, Segment, Side, TcpStreams};
 use kraft_protocol::decode::EchoedSecrets;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FindingId, Name, NumberedList, PduId, Timestamp};

@@ -1,7 +1,7 @@
 //! The encryption of a connection.
 
-use kraft_net::tls::TlsReader;
-use kraft_net::{DecryptionStatus, Side, TcpEvent, TcpFrame, seen};
+use kraft_net::tls::{DecryptionStatus, TlsReader};
+use kraft_net::{Side, TcpEvent, TcpFrame, seen};
 
 /// The TLS records of a connection, and whether their content is known.
 #[derive(Debug, Default)]

@@ -8,8 +8,10 @@ use std::net::{IpAddr, SocketAddr};
 
 use foldhash::quality::FixedState;
 use kraft_net::ports::{ASSUMED_PORTS, FIRST_EPHEMERAL_PORT, Ports, is_well_known_port, resembles_default_port};
-use kraft_net::tls::{TlsEvent, TlsFailure, TlsReader, starts_with_application_data, starts_with_client_hello};
-use kraft_net::{IcmpError, Side, TcpEvent, TcpHeader, TcpStream, TlsProbe, TrackedSegment, proxy};
+use kraft_net::tls::{
+    TlsEvent, TlsFailure, TlsProbe, TlsReader, starts_with_application_data, starts_with_client_hello,
+};
+use kraft_net::{IcmpError, Side, TcpEvent, TcpHeader, TcpStream, TrackedSegment, proxy};
 use kraft_protocol::util::{Cache, FrameRef};
 
 use crate::model::occurrences::Occurrences;

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use kraft_analysis::{Analysis, TlsSegment};
 use kraft_diagnosis::checks::{self, EventContext, NetworkEvent};
-use kraft_net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
-use kraft_net::{Certificate, Segment, Side};
+use kraft_net::tls::{Certificate, TlsEvent, TlsFailure, TlsFailureCause, alert};
+use kraft_net::{Segment, Side};
 use kraft_protocol::bytes::Severity;
 use kraft_protocol::util::{FrameRef, Timestamp};
 use kraft_state::facts::ClientKey;
