@@ -1,0 +1,100 @@
+"""The commands of which rows consist. A command only looks for its program and its input if its row is run."""
+
+import json
+import shlex
+from collections.abc import Callable
+from contextlib import ExitStack
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from . import SCHEMAS
+from .builds import Build
+from .loads import Loads, key_log_of
+from .process import Invocation
+from .system import count_frames, installed
+from .wireshark import Wireshark
+
+# The exit statuses of kraftshark that describe the capture, not a failure.
+HAS_PROBLEMS = 1
+IS_INCOMPLETE = 3
+
+
+@dataclass(frozen=True)
+class Context:
+    load: Path
+    loads: Loads
+    build: Build
+    wireshark: Wireshark
+    # A command may create this file or folder.
+    out: Path
+    kafka_jars: Path | None
+    # It is closed at the end of the row.
+    cleanup: ExitStack
+
+    def expand(self, arguments: str) -> list[str]:
+        """Splits the arguments like a shell, and fills in {load}, {keys}, {schemas} and {out}."""
+        paths = {"load": self.load, "keys": key_log_of(self.load), "schemas": SCHEMAS, "out": self.out}
+        return [word.format_map(paths) for word in shlex.split(arguments)]
+
+
+Command = Callable[[Context], Invocation]
+
+
+def kraftshark(arguments: str = "") -> Command:
+    def prepare(context: Context) -> Invocation:
+        words = [str(context.build.kraftshark()), *context.expand(arguments), str(context.load)]
+        statuses = (0, HAS_PROBLEMS, IS_INCOMPLETE) if "--check" in words else (0, IS_INCOMPLETE)
+        return Invocation(words, good_statuses=statuses)
+
+    return prepare
+
+
+def library(arguments: str) -> Command:
+    """benches/program/library.rs."""
+    return lambda context: Invocation([str(context.build.library()), *context.expand(arguments)])
+
+
+def tool(command_line: str) -> Command:
+    def prepare(context: Context) -> Invocation:
+        program, *arguments = context.expand(command_line)
+        return Invocation([installed(program), *arguments])
+
+    return prepare
+
+
+def wireshark_program(context: Context, program: str, has_plugin: bool) -> list[str]:
+    plugin = context.build.plugin() if has_plugin else None
+    return [*context.wireshark.prefix(plugin), installed(program)]
+
+
+def tshark(arguments: str = "", has_plugin: bool = True) -> Command:
+    def prepare(context: Context) -> Invocation:
+        program = wireshark_program(context, "tshark", has_plugin)
+        return Invocation([*program, "-n", "-r", str(context.load), *context.expand(arguments)])
+
+    return prepare
+
+
+def built_in(arguments: str = "") -> Command:
+    """tshark with Wireshark's own Kafka dissector."""
+    return tshark(arguments, has_plugin=False)
+
+
+def sharkd(shows_last_frame: bool, has_plugin: bool = True) -> Command:
+    """Loads the capture as the GUI does, and optionally builds the tree of its last frame."""
+
+    def request(number: int, method: str, **parameters: object) -> str:
+        return json.dumps({"jsonrpc": "2.0", "id": number, "method": method, "params": parameters}) + "\n"
+
+    def prepare(context: Context) -> Invocation:
+        requests = request(1, "load", file=str(context.load))
+        if shows_last_frame:
+            requests += request(2, "frame", frame=count_frames(context.load), proto=True)
+        return Invocation([*wireshark_program(context, "sharkd", has_plugin), "-"], stdin=requests.encode())
+
+    return prepare
+
+
+def on_load(name: str, command: Command) -> Command:
+    """Runs a command on another load than that of its row."""
+    return lambda context: command(replace(context, load=context.loads.path(name)))
