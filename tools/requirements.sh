@@ -35,6 +35,7 @@ wireshark    | Wireshark (to test its window)           | wireshark             
 Xvfb         | Xvfb (to test the window)                | xvfb                            | xorg-x11-server-Xvfb        | xorg-server-xvfb
 xdotool      | xdotool (to test the window)             | xdotool                         | xdotool                     | xdotool
 xclip        | xclip (to test the window)               | xclip                           | xclip                       | xclip
+openssl      | openssl (to test the benchmark)          | openssl                         | openssl                     | openssl
 c++          | a C++ compiler (to build libFuzzer)      | g++                             | gcc-c++                     | gcc
 dpkg-dev     | Debian's packaging tools                 | dpkg-dev                        |                             |
 glib         | GLib's development files                 | libglib2.0-dev                  |                             |

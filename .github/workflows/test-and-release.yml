@@ -31,7 +31,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
       - run: rustup component add clippy rustfmt
-      - run: .ci/run lint test gui spark sweeps fuzz no-plugin installed 4.0 4.4 windows
+      - run: .ci/run lint test gui spark bench sweeps fuzz no-plugin installed 4.0 4.4 windows
         env: {KRAFT_CHROOTS: target/chroots}
       - uses: actions/upload-artifact@v4
         with: {name: texts-stable, path: target/chroots/texts}
