@@ -2,9 +2,9 @@
 //! `records()`.
 //!
 //! ```text
-//! PDU ──► transfer.rs ──► export.rs ──────────────► queue.rs ────────► record.rs
-//!         the batches     Produce requests wait     one batch at a     a Record, and
-//!         in a message    for their responses       time is decoded    its line of JSON
+//! PDU ──► transfer.rs ──► export.rs ──────────────► queue.rs ────────► record.rs ──► line.rs
+//!         the batches     Produce requests wait     one batch at a     a Record      its line
+//!         in a message    for their responses       time is decoded                  of JSON
 //! ```
 //!
 //! datum.rs adds the decoded form of keys and values, and unread.rs counts what cannot be exported.
@@ -14,6 +14,7 @@
 mod datum;
 pub(crate) mod export;
 pub(crate) mod file;
+mod line;
 mod queue;
 pub(crate) mod record;
 pub(crate) mod transfer;
