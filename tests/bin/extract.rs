@@ -213,31 +213,50 @@ fn a_signal_ends_the_wait_for_a_pipe_and_leaves_no_file() {
 #[cfg(unix)]
 #[test]
 fn an_interrupted_command_deletes_what_it_has_written() {
-    // The command reads the topic names again to check the written file, and waits for the pipe each time.
-    let pipe = new_pipe("extract-written-names");
-    let folder = empty_folder("extract-written");
-    let out = folder.join("out.pcapng").display().to_string();
-    let child = start(&["extract", "--topic-names", &pipe, SHOP, "-w", &out]);
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    for id in 0..50_000 {
+        writer.send(&mut connection, End::Client, &produce::request(9, id, "web", 10));
+        writer.send(&mut connection, End::Server, &produce::result(9, id, 0, id.into()));
+    }
+    let input = empty_folder("extract-written-input").join("in.pcap");
+    fs::write(&input, writer.finish()).expect("the folder is writable");
 
-    let id = child.id();
-    let watched = folder.clone();
-    with_timeout(id, move || {
-        let names = "Topic: orders\tTopicId: q1Sh-9_ISia_zwGINzRvyQ\n";
-        fs::write(&pipe, names).expect("the command reads the pipe");
-        while !fs::read_dir(&watched).is_ok_and(|mut files| files.next().is_some()) {
-            std::thread::sleep(Duration::from_millis(10));
+    // The command may be done before the signal arrives.
+    for _ in 0..20 {
+        let folder = empty_folder("extract-written");
+        let out = folder.join("out.pcapng");
+        let child = start(&["extract", &input.to_string_lossy(), "-w", &out.to_string_lossy()]);
+        let watched = folder.clone();
+        with_timeout(child.id(), move || {
+            while !fs::read_dir(&watched).is_ok_and(|mut files| files.next().is_some()) {
+                std::thread::sleep(Duration::from_millis(1));
+            }
+        });
+        assert!(send_signal(child.id(), "INT"));
+        let outcome = wait_for(child);
+        if outcome.status == 0 {
+            assert_eq!(list_folder(&folder), [out]);
+            continue;
         }
-        let mut reopened = fs::File::create(&pipe).expect("the command opens the pipe again");
-        assert!(send_signal(id, "INT"));
-        std::io::Write::write_all(&mut reopened, names.as_bytes()).expect("the command reads the pipe");
-    });
+        assert!(
+            outcome.status == 2 && outcome.stderr.contains("interrupted"),
+            "{outcome:?}"
+        );
+        assert_eq!(list_folder(&folder).len(), 0);
+        return;
+    }
+    panic!("the command was never interrupted");
+}
 
-    let outcome = wait_for(child);
-    assert!(
-        outcome.status == 2 && outcome.stderr.contains("interrupted"),
-        "{outcome:?}"
-    );
-    assert_eq!(list_folder(&folder).len(), 0);
+#[cfg(unix)]
+#[test]
+fn topic_names_may_come_from_a_pipe() {
+    let pipe = new_pipe("extract-piped-names");
+    let out = empty_folder("extract-piped").join("out.pcapng").display().to_string();
+    let child = start(&["extract", "--topic-names", &pipe, SHOP, "-w", &out]);
+    fs::write(&pipe, "Topic: orders\tTopicId: q1Sh-9_ISia_zwGINzRvyQ\n").expect("the command reads the pipe");
+    assert_eq!(wait_for(child).status, 0);
 }
 
 #[test]

@@ -47,7 +47,7 @@ use foldhash::HashSet;
 use kraft_diagnosis::checks::{self, BatchChecker, outstanding_request};
 use kraft_diagnosis::{Engine, Evidence, ExpertItem, JudgedCapture, PduOrFrame};
 use kraft_net::{DnsKind, DnsMessage, RecentDnsMessages};
-use kraft_protocol::bytes::Tape;
+use kraft_protocol::bytes::{DecompressedBatches, Tape};
 use kraft_protocol::schema::messages::METADATA_REQUEST;
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, PduRef, TextSink, Timestamp};
 use kraft_protocol::views::View;
@@ -142,6 +142,16 @@ impl Analysis {
         if let Some(new_pdu) = new_pdu {
             self.diagnose(&dissection, &new_pdu, pdu, tape);
         }
+        dissection
+    }
+
+    /// Like [`dissect`](Analysis::dissect) in the first pass. Also fills `batches` with the records that are decompressed to
+    /// check them.
+    pub fn dissect_keeping(&mut self, pdu: &Pdu, tape: &mut Tape, batches: &mut DecompressedBatches) -> Dissection {
+        batches.clear();
+        *self.batches.decompressed() = Some(std::mem::take(batches));
+        let dissection = self.dissect(pdu, Pass::First, tape);
+        *batches = self.batches.decompressed().take().unwrap_or_default();
         dissection
     }
 

@@ -26,7 +26,7 @@ impl<'a> PrivateFile<'a> {
     }
 
     /// The temporary file. From now on, the program has to check [`pipe::was_interrupted`].
-    pub(crate) fn temporary(&mut self) -> io::Result<&NamedTempFile> {
+    fn temporary(&mut self) -> io::Result<&NamedTempFile> {
         let file = self.take()?;
         Ok(self.temporary.insert(file))
     }

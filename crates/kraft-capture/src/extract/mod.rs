@@ -11,6 +11,7 @@ mod lookups;
 mod planner;
 mod replay;
 mod selection;
+mod tee;
 mod widening;
 mod writer;
 
@@ -27,6 +28,7 @@ pub(crate) use self::planner::ExtractPlanner;
 pub(crate) use self::replay::require_unbroken;
 use self::replay::{FrameSelection, Replay};
 pub use self::selection::ExtractTarget;
+pub(crate) use self::tee::tee;
 use self::widening::FrameSelector;
 use self::writer::PacketWriter;
 use super::dissect::PduSink;

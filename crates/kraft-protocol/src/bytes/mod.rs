@@ -2,6 +2,7 @@
 //! faults that it finds. They do not depend on any particular message, so the schema can refer to them.
 
 mod budget;
+mod decompressed;
 mod event;
 mod expert;
 mod fault;
@@ -11,6 +12,7 @@ mod struct_view;
 mod tape;
 
 pub use budget::WorkBudget;
+pub use decompressed::DecompressedBatches;
 pub use event::{
     ByteRange, FieldId, FieldValue, LocatedFault, TapeEvent, contains_hidden, is_sound, node_events, payload,
 };

@@ -5,7 +5,7 @@ use super::codecs::compress_like;
 use super::copy::{CleanCopy, FILLER};
 use super::placeholders::{self, schema_prefix};
 use super::pseudonyms::{Pseudonyms, TextKind};
-use crate::bytes::WorkBudget;
+use crate::bytes::{DecompressedBatches, WorkBudget};
 use crate::decode::compression::MAX_BATCH_SIZE;
 use crate::decode::records::layout::{ATTRIBUTES_AT, CRC_AT, LOG_OVERHEAD, MAGIC_AT, RECORDS_AT};
 use crate::decode::records::{BatchHeader, batch_size, has_wrong_checksum, take_legacy_message, take_record};
@@ -23,23 +23,39 @@ enum Content {
     Messages(u8),
 }
 
-/// Cleans the `records` fields of messages.
-#[derive(Default)]
-pub(super) struct BatchCleaner {
-    /// The decompression that the current message may still cause.
-    pub(super) budget: WorkBudget,
-    /// Whether the current message has compressed records whose clean copy did not fit.
+/// Cleans a `records` field.
+pub(super) struct BatchCleaner<'a> {
+    names: &'a mut Pseudonyms,
+    /// The records of the message that need not be decompressed again.
+    decompressed: &'a DecompressedBatches,
+    /// The decompression that the message may still cause.
+    budget: &'a mut WorkBudget,
+    /// Whether there were compressed records whose clean copy did not fit.
     pub(super) has_misfit: bool,
     /// Whether the current bytes are the content of a compressed message of magic 0 or 1.
     is_in_wrapper: bool,
 }
 
-impl BatchCleaner {
+impl<'a> BatchCleaner<'a> {
+    pub(super) const fn new(
+        names: &'a mut Pseudonyms,
+        decompressed: &'a DecompressedBatches,
+        budget: &'a mut WorkBudget,
+    ) -> BatchCleaner<'a> {
+        BatchCleaner {
+            names,
+            decompressed,
+            budget,
+            has_misfit: false,
+            is_in_wrapper: false,
+        }
+    }
+
     /// Cleans consecutive batches, and returns the offset after the last one with a valid checksum.
     ///
     /// A batch that is cut off or corrupt has no checksum that proves it to be one. It is only cleaned if the bytes are
     /// known to start with a batch (`is_aligned`), and it is the first one or follows a valid one. Otherwise, it stays filler.
-    pub(super) fn clean(&mut self, copy: &mut CleanCopy, is_aligned: bool, names: &mut Pseudonyms) -> usize {
+    pub(super) fn clean(&mut self, copy: &mut CleanCopy, is_aligned: bool) -> usize {
         let mut valid_end = 0;
         let mut at = 0;
         while let Some(size) = copy.source.get(at..).and_then(batch_size) {
@@ -47,8 +63,8 @@ impl BatchCleaner {
             let is_valid = batch.source.len() == size && !has_wrong_checksum(batch.source);
             let is_expected = is_aligned && at == valid_end;
             match batch.source.get(MAGIC_AT) {
-                Some(0 | 1) if is_valid || is_expected => self.clean_message(&mut batch, is_valid, names),
-                Some(2) if is_valid || is_expected => self.clean_batch(&mut batch, is_valid, names),
+                Some(0 | 1) if is_valid || is_expected => self.clean_message(&mut batch, is_valid),
+                Some(2) if is_valid || is_expected => self.clean_batch(&mut batch, is_valid),
                 _ => break,
             }
             at += size;
@@ -60,7 +76,7 @@ impl BatchCleaner {
     }
 
     /// Cleans a batch of magic 2.
-    fn clean_batch(&mut self, batch: &mut CleanCopy, is_valid: bool, names: &mut Pseudonyms) {
+    fn clean_batch(&mut self, batch: &mut CleanCopy, is_valid: bool) {
         batch.keep(0..CRC_AT);
         let Some(header) = BatchHeader::parse(batch.source) else {
             return;
@@ -72,8 +88,8 @@ impl BatchCleaner {
 
         let mut records = batch.skip(RECORDS_AT);
         match header.codec() {
-            None => clean_records(&mut records, header.is_control, is_valid.then_some(names)),
-            Some(codec) => self.clean_compressed(&mut records, codec, Content::Records(header.record_count()), names),
+            None => clean_records(&mut records, header.is_control, is_valid.then_some(self.names)),
+            Some(codec) => self.clean_compressed(&mut records, codec, Content::Records(header.record_count())),
         }
         if is_valid {
             let checksum = crc::castagnoli(&batch.clean[ATTRIBUTES_AT..]);
@@ -82,7 +98,7 @@ impl BatchCleaner {
     }
 
     /// Cleans a message of magic 0 or 1.
-    fn clean_message(&mut self, message: &mut CleanCopy, is_valid: bool, names: &mut Pseudonyms) {
+    fn clean_message(&mut self, message: &mut CleanCopy, is_valid: bool) {
         const TIMESTAMP_AT: usize = MAGIC_AT + 2;
         const TWO_LENGTHS: usize = 8;
 
@@ -102,7 +118,7 @@ impl BatchCleaner {
         let codec = Codec::from_attributes(parsed.attributes as u16);
         if let (Some(codec), Some(value), false) = (codec, parsed.fields.value, self.is_in_wrapper) {
             let content = Content::Messages(message.source[MAGIC_AT]);
-            self.clean_compressed(&mut message.part(message.range_of(value)), codec, content, names);
+            self.clean_compressed(&mut message.part(message.range_of(value)), codec, content);
         }
         if is_valid {
             let checksum = crc::ieee(&message.clean[MAGIC_AT..]);
@@ -111,31 +127,30 @@ impl BatchCleaner {
     }
 
     /// Cleans compressed data. If it cannot be decompressed, it stays filler, which cannot be decompressed either.
-    fn clean_compressed(&mut self, data: &mut CleanCopy, codec: Codec, content: Content, names: &mut Pseudonyms) {
+    fn clean_compressed(&mut self, data: &mut CleanCopy, codec: Codec, content: Content) {
         let is_wrapper = matches!(content, Content::Messages(_));
-        let mut plain = Vec::new();
-        let outcome = decompress(
-            codec,
-            data.source,
-            is_wrapper,
-            MAX_BATCH_SIZE,
-            &mut self.budget,
-            &mut plain,
-        );
+        let mut output = Vec::new();
+        let (outcome, plain) = match self.decompressed.get(data.source) {
+            Some(plain) => (DecompressOutcome::Complete, plain),
+            None => {
+                let outcome = decompress(codec, data.source, is_wrapper, MAX_BATCH_SIZE, self.budget, &mut output);
+                (outcome, &output[..])
+            }
+        };
         let stream = match outcome {
             DecompressOutcome::Corrupt => return,
             DecompressOutcome::LimitReached => None,
             DecompressOutcome::Complete => {
                 let mut buffer = Vec::new();
-                let mut records = CleanCopy::new(&plain, &mut buffer);
+                let mut records = CleanCopy::new(plain, &mut buffer);
                 if is_wrapper {
                     self.is_in_wrapper = true;
-                    self.clean(&mut records, true, names);
+                    self.clean(&mut records, true);
                     self.is_in_wrapper = false;
                     compress_like(codec, records.clean, data.source)
                 } else {
                     // Filler compresses better than the made-up names of headers.
-                    [Some(names), None].into_iter().find_map(|names| {
+                    [Some(&mut *self.names), None].into_iter().find_map(|names| {
                         records.clean.fill(FILLER);
                         clean_records(&mut records, false, names);
                         compress_like(codec, records.clean, data.source)
@@ -150,7 +165,7 @@ impl BatchCleaner {
             let made_up = match content {
                 // Each record has another offset, so more than one for each byte could not fit.
                 Content::Records(count) => {
-                    placeholders::records(&plain, (count as usize).min(data.source.len()), padding)
+                    placeholders::records(plain, (count as usize).min(data.source.len()), padding)
                 }
                 Content::Messages(magic) => placeholders::message(magic, padding),
             };

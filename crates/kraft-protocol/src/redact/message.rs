@@ -8,7 +8,8 @@ use super::copy::{CleanCopy, FILLER};
 use super::pseudonyms::Pseudonyms;
 use super::tokens::TokenCleaner;
 use crate::bytes::{
-    DecodeStop, Fault, FieldId, FieldNode, FieldValue, StopReason, Tape, TapeNode, TapeNodes, WorkBudget, is_sound,
+    DecodeStop, DecompressedBatches, Fault, FieldId, FieldNode, FieldValue, StopReason, Tape, TapeNode, TapeNodes,
+    WorkBudget, is_sound,
 };
 use crate::decode::records::{RECORD_BATCH, SET_ENTRY};
 use crate::schema::messages::{FETCH_SNAPSHOT_RESPONSE, RESPONSE_HEADER};
@@ -28,7 +29,12 @@ pub fn has_long_tail(tape: &Tape) -> bool {
 pub struct MessageCleaner {
     /// The replacements for all text and addresses of the capture.
     pub pseudonyms: Pseudonyms,
-    batches: BatchCleaner,
+    /// The records of the next message, as far as somebody has decompressed them already.
+    pub decompressed: DecompressedBatches,
+    /// The decompression that the current message may still cause.
+    budget: WorkBudget,
+    /// Whether the current message has compressed records whose clean copy did not fit.
+    has_misfit: bool,
     tokens: TokenCleaner,
     /// The field of the current message that has a SASL token.
     token_field: Option<FieldId>,
@@ -50,8 +56,8 @@ impl MessageCleaner {
         }
         self.token_field = token_field;
         self.proven_end = 0;
-        self.batches.budget = WorkBudget::of_message(copy.source.len());
-        self.batches.has_misfit = false;
+        self.budget = WorkBudget::of_message(copy.source.len());
+        self.has_misfit = false;
         self.keep_nodes(copy, tape.nodes(copy.source));
 
         // Decoding has to stop at the same value again.
@@ -69,7 +75,7 @@ impl MessageCleaner {
         if is_misread {
             copy.clean[self.proven_end..].fill(FILLER);
         }
-        self.distorted += u64::from(is_misread || self.batches.has_misfit);
+        self.distorted += u64::from(is_misread || self.has_misfit);
     }
 
     fn keep_nodes(&mut self, copy: &mut CleanCopy, nodes: TapeNodes) {
@@ -127,9 +133,9 @@ impl MessageCleaner {
         }
         // A chunk of a snapshot starts and ends anywhere.
         let is_aligned = field.message != FETCH_SNAPSHOT_RESPONSE.id;
-        let valid_length = self
-            .batches
-            .clean(&mut copy.part(content.clone()), is_aligned, &mut self.pseudonyms);
+        let mut batches = BatchCleaner::new(&mut self.pseudonyms, &self.decompressed, &mut self.budget);
+        let valid_length = batches.clean(&mut copy.part(content.clone()), is_aligned);
+        self.has_misfit |= batches.has_misfit;
         if valid_length > 0 {
             self.proven_end = content.start + valid_length;
         }

@@ -3,7 +3,7 @@
 //! The decoder knows the faults of a batch, but only finds them if the records are decoded. So the batches are decoded
 //! once more, here, and the result does not depend on what a host displays.
 
-use kraft_protocol::bytes::{BatchDefect, Fault, Tape};
+use kraft_protocol::bytes::{BatchDefect, DecompressedBatches, Fault, Tape};
 use kraft_protocol::decode::check_batches;
 use kraft_protocol::decode::records::{BatchHeader, BatchOrigin, batch_headers};
 use kraft_protocol::schema::error_codes::code;
@@ -61,6 +61,11 @@ impl BatchChecker {
     /// Starts a message of `length` bytes, whose partitions share one budget.
     pub fn begin_message(&mut self, length: usize) {
         self.tape.begin_message(length);
+    }
+
+    /// The place for the records that are decompressed for the check. They are only kept once it is set.
+    pub const fn decompressed(&mut self) -> &mut Option<DecompressedBatches> {
+        &mut self.tape.decompressed
     }
 
     /// Whether all records of the current message should have been checked, but some exceed its budget.

@@ -101,6 +101,9 @@ impl BatchDecoder<'_, '_> {
 
         let mut output = self.tape.take_spare_buffer();
         let outcome = decompress(codec, input, is_legacy, max_len, &mut self.tape.budget, &mut output);
+        if let (Some(kept), DecompressOutcome::Complete) = (&mut self.tape.decompressed, outcome) {
+            kept.add(input, &output);
+        }
         let is_empty = output.is_empty();
         let buffer = self.tape.store_buffer(output);
         if outcome == DecompressOutcome::LimitReached && self.is_metadata_log {
