@@ -132,14 +132,9 @@ impl Analysis {
         self.state.evict_streams(is_live);
     }
 
-    /// Ends an analysis that has read ahead, and returns the names that it has found.
-    pub fn into_names(self) -> NameTable {
-        self.state.names
-    }
-
-    /// Sets the [names from reading ahead](Analysis::into_names), in which exports then look up topic ids.
-    pub fn set_final_names(&mut self, names: Option<Box<NameTable>>) {
-        self.state.final_names = names;
+    /// Sets the names of an analysis that has read ahead, in which exports then look up topic ids.
+    pub fn set_names_ahead(&mut self, names: Option<Box<NameTable>>) {
+        self.state.names_ahead = names;
     }
 }
 

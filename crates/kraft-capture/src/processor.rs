@@ -7,6 +7,7 @@ use kraft_protocol::util::{FrameRef, Timestamp};
 use super::dissect::{DynSink, FrameContent, PduObserver, PduSink};
 use super::link::{PacketParser, PacketPayload, Transport};
 use super::lookahead::Lookahead;
+use super::name_lookahead::NameLookahead;
 use super::packet::Packet;
 use super::points::{CapturePoints, PointSet};
 use super::streams::StreamTable;
@@ -52,7 +53,7 @@ impl<O: PduObserver> FrameProcessor<O> {
                 observer,
                 secrets,
                 plaintext: Vec::new(),
-                name_search: None,
+                name_lookahead: NameLookahead::default(),
             },
             lookahead: Lookahead::default(),
             streams: StreamTable::default(),

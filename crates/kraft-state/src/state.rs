@@ -26,8 +26,8 @@ pub struct State {
     pub now: Timestamp,
     /// The interned names of hosts, clients, topics and so on.
     pub names: NameTable,
-    /// The names at the end of the capture, if the host has read ahead. Only [`State::topic_names`] uses them.
-    pub final_names: Option<Box<NameTable>>,
+    /// The names in a later frame, if the host has read ahead. Only [`State::topic_names`] uses them.
+    pub names_ahead: Option<Box<NameTable>>,
     /// The transitions in the current message. The analysis hands them to the checks, and clears them.
     pub transitions: Vec<Transition>,
 
@@ -56,7 +56,7 @@ pub struct State {
 impl State {
     /// The table in which an export looks up topic ids. Its handles are not those of [`State::names`].
     pub fn topic_names(&self) -> &NameTable {
-        self.final_names.as_deref().unwrap_or(&self.names)
+        self.names_ahead.as_deref().unwrap_or(&self.names)
     }
 
     /// Forgets the transitions of a message, after they were checked.

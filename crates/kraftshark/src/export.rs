@@ -124,9 +124,14 @@ pub(crate) fn run(
     if is_live(input) {
         pipe::catch_interrupts()?;
     }
-    let mut bar = DelayedBar::new("");
+    let mut bar = None;
     let mut reader = reader_of(&input.files, &input.auxiliary)?.on_name_search(move |event| match event {
-        NameSearchEvent::Progress(progress) => bar.update((progress.position, progress.size)),
+        // The bar must be gone before the next line is printed.
+        NameSearchEvent::Progress(progress) if Some(progress.position) == progress.size => bar = None,
+        NameSearchEvent::Progress(progress) => {
+            let bar = bar.get_or_insert_with(|| DelayedBar::new(""));
+            bar.update((progress.position, progress.size));
+        }
         NameSearchEvent::Warning(text) => print_message(text),
     });
     for &port in &input.port {

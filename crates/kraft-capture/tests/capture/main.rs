@@ -7,6 +7,7 @@ mod encapsulation;
 mod extract;
 mod files;
 mod hostile_memory;
+mod late_names;
 mod memory;
 mod redact;
 mod resets;

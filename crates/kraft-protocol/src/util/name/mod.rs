@@ -39,7 +39,7 @@ pub fn truncate_name(bytes: &[u8]) -> &[u8] {
 }
 
 /// All names of a capture. Interning needs only a shared reference, because rules have read-only access to the state.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct NameTable {
     /// One interner for each [`NameKind`].
     interners: RefCell<[Interner; NameKind::ALL.len()]>,
@@ -60,7 +60,7 @@ pub struct NameTable {
 }
 
 /// The names of one kind. Names are never removed, because handles to them are everywhere.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Interner {
     /// The names, indexed by number.
     names: Vec<Arc<[u8]>>,

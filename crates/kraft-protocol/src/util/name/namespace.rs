@@ -30,7 +30,7 @@ pub struct NameOrigin {
 }
 
 /// The cluster of each name. No entry ever changes, so a later pass gets the same handles as the first.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Namespaces {
     /// The exchange that was dissected last.
     pub(super) origin: NameOrigin,
