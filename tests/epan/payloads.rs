@@ -140,6 +140,41 @@ fn the_messages_of_a_frame_share_the_room_for_json_and_a_filter_warns_of_the_res
     assert!(stderr.contains("Frame 4 has more Kafka records or fields"), "{stderr}");
 }
 
+#[test]
+fn tshark_only_shows_a_large_value_as_json_if_that_is_named() {
+    let document = |length: usize| format!(r#"{{"a":"{}"}}"#, "b".repeat(length - 8));
+    let values = [document(64 << 10), document((64 << 10) + 1)];
+    let file = produce_values("json-large.pcap", &values.each_ref().map(String::as_bytes));
+    let run = |options: &[&str]| tshark().run(&[&["-r", &file], options].concat());
+    let documents = |options: &[&str]| run(options).matches("JavaScript Object Notation").count();
+    assert_eq!(documents(&["-V"]), 1);
+    assert_eq!(run(&["-V"]).matches("only shown as JSON with -O kraft,json").count(), 1);
+    assert_eq!(documents(&["-O", "kraft,json"]), 2);
+    assert_eq!(documents(&["-V", "-Y", "json.key"]), 2);
+    assert_eq!(
+        documents(&["-V", "-o", r#"gui.column.format:"Key","%Cus:json.key""#]),
+        2
+    );
+    assert_eq!(run(&["-Tek", "-e", "json.key"]).matches(r#""a""#).count(), 2);
+    assert!(
+        run(&["-Tek"]).contains(&"62:".repeat((64 << 10) - 8)),
+        "the value itself stays whole"
+    );
+}
+
+#[test]
+fn the_format_ek_only_has_the_members_of_a_value_with_many_if_json_is_named() {
+    let arrays = [500, 2000].map(|count| format!("{:?}", vec![true; count]));
+    let file = produce_values("json-ek.pcap", &arrays.each_ref().map(String::as_bytes));
+    let count = |options: &[&str]| {
+        let output = tshark().run(&[&["-r", &file, "-Y", "kraft"], options].concat());
+        output.matches("[]:true").count()
+    };
+    assert_eq!(count(&["-Tek"]), 500);
+    assert_eq!(count(&["-Tek", "-O", "kraft,json"]), 2500);
+    assert_eq!(count(&["-Tjson"]), 2500);
+}
+
 /// epan allows 500 layers in a frame.
 #[test]
 fn a_message_may_have_more_json_values_than_a_frame_has_layers() {

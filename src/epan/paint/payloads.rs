@@ -10,6 +10,7 @@ use kraft_protocol::summary::records::printable_prefix;
 use kraft_protocol::util::{text, truncate_name};
 
 use super::painter::{Painter, TreeLevel};
+use crate::epan::demand::wants_json;
 use crate::epan::proto_tree::{Item, Packet, Subdissector};
 use crate::epan::registry::HeaderField;
 
@@ -185,6 +186,10 @@ impl Painter<'_> {
         let Some(shape) = JsonShape::of(schema_registry::json_payload(node.payload())) else {
             return;
         };
+        if !wants_json(node.payload().len(), shape.values) {
+            parent.append_label(|out| out.push_str(" (large, so only shown as JSON with -O kraft,json)"));
+            return;
+        }
         let items = json_items(shape);
         let room_in_frame = MAX_JSON_ITEMS - *self.json_items;
         let room_in_message = self.max_items.saturating_sub(self.item_count);
