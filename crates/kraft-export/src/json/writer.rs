@@ -182,7 +182,8 @@ pub(super) mod tests {
             json.raw(b"}");
             assert!(json.pending.capacity() <= 4 * MAX_PENDING);
         });
-        assert!(line == serde_json::json!({"a": value, "b": data_encoding::BASE64.encode(&bytes)}).to_string());
+        let expected = serde_json::json!({"a": value, "b": data_encoding::BASE64.encode(&bytes)}).to_string();
+        assert!(line == expected, "the lines differ");
     }
 
     #[test]
