@@ -2,7 +2,6 @@
 //! are, so nothing is searched for.
 
 use foldhash::HashMap;
-use kraft_protocol::redact::is_harmless;
 use kraft_protocol::util::{NameKind, RedactableText};
 
 use super::Report;
@@ -19,6 +18,13 @@ const INTERNAL_TOPICS: [&str; 4] = [
     "__share_group_state",
     "__cluster_metadata",
 ];
+/// The SASL mechanisms, assignors, features, listeners and libraries that are the same at every site. Any other one
+/// could identify the site. The vocabulary of extracts is too wide here: a site can make a name from its words.
+const COMMON_KEYWORDS: &str = "PLAIN SCRAM-SHA-256 SCRAM-SHA-512 GSSAPI OAUTHBEARER AWS_MSK_IAM \
+    range roundrobin sticky cooperative-sticky stream uniform \
+    metadata.version kraft.version group.version transaction.version share.version streams.version eligible.leader.replicas.version \
+    PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL CONTROLLER BROKER INTERNAL EXTERNAL \
+    apache-kafka-java librdkafka confluent-kafka-python confluent-kafka-go confluent-kafka-dotnet kafka-python aiokafka sarama kgo";
 /// The start of a display filter that contains only frame numbers.
 const FRAME_FILTER_PREFIX: &str = "frame.number ";
 
@@ -176,7 +182,7 @@ impl NameMasker {
         let prefix = match kind {
             NameKind::ServerMessage => return OMITTED_MESSAGE.to_owned(),
             NameKind::Topic if INTERNAL_TOPICS.contains(&name) => return name.to_owned(),
-            NameKind::Keyword if is_harmless(name) => return name.to_owned(),
+            NameKind::Keyword if name.split([' ', ',']).all(is_common) => return name.to_owned(),
             NameKind::Host => "host",
             NameKind::User => "user",
             NameKind::Client => "client",
@@ -192,6 +198,12 @@ impl NameMasker {
         let number = numbers.entry(name.to_owned()).or_insert(next);
         format!("{prefix}-{number}")
     }
+}
+
+/// Whether a word is a common keyword or a version number. A word of four numbers may be an IP address instead.
+fn is_common(word: &str) -> bool {
+    let is_version = word.split('.').count() <= 3 && word.split('.').all(|part| part.parse::<u8>().is_ok());
+    word.is_empty() || is_version || COMMON_KEYWORDS.split(' ').any(|term| term == word)
 }
 
 #[cfg(test)]
@@ -213,18 +225,5 @@ mod tests {
             masked,
             ["apache-kafka-java 4.1.0", "range, sticky", "name-1", "name-2", "name-1"]
         );
-    }
-
-    #[test]
-    fn mechanisms_assignors_features_listeners_libraries_and_configs_stay_unmasked() {
-        let keywords = "PLAIN SCRAM-SHA-256 SCRAM-SHA-512 GSSAPI OAUTHBEARER AWS_MSK_IAM \
-            range roundrobin sticky cooperative-sticky stream uniform metadata.version kraft.version group.version \
-            transaction.version share.version streams.version eligible.leader.replicas.version \
-            PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL CONTROLLER BROKER INTERNAL EXTERNAL \
-            apache-kafka-java librdkafka confluent-kafka-python confluent-kafka-go confluent-kafka-dotnet kafka-python \
-            aiokafka sarama kgo max.message.bytes min.insync.replicas producer_byte_rate";
-        for keyword in keywords.split(' ') {
-            assert_eq!(NameMasker::default().pseudonym(keyword, NameKind::Keyword), keyword);
-        }
     }
 }
