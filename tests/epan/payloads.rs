@@ -134,8 +134,9 @@ fn the_messages_of_a_frame_share_the_room_for_json_and_a_filter_warns_of_the_res
     writer.send(&mut connection, End::Client, &[request(1), request(2)].concat());
     writer.send(&mut connection, End::Client, &request(3));
     let file = tshark().write("json-frame.pcap", &writer.finish());
-    assert_eq!(json_documents(&file), 2);
     let (tree, stderr) = tshark().output(&["-r", &file, "-V", "-Y", "json"]);
+    assert_eq!(tree.matches("JavaScript Object Notation").count(), 2);
+    assert!(!tree.contains("Malformed") && !tree.contains("Dissector bug"));
     assert_eq!(tree.matches("not shown as JSON").count(), 1);
     assert!(stderr.contains("Frame 4 has more Kafka records or fields"), "{stderr}");
 }
@@ -168,7 +169,7 @@ fn the_format_ek_only_has_the_members_of_a_value_with_many_if_json_is_named() {
     let file = produce_values("json-ek.pcap", &arrays.each_ref().map(String::as_bytes));
     let count = |options: &[&str]| {
         let output = tshark().run(&[&["-r", &file, "-Y", "kraft"], options].concat());
-        output.matches("[]:true").count()
+        output.matches("/[]:true").count()
     };
     assert_eq!(count(&["-Tek"]), 500);
     assert_eq!(count(&["-Tek", "-O", "kraft,json"]), 2500);

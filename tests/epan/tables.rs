@@ -104,8 +104,8 @@ fn a_filter_chooses_which_repetitions_are_counted() {
 /// The requests of one broker id in the protocol trees of a capture.
 #[derive(Default)]
 struct BrokerRequests {
-    /// The incarnation id in each registration.
-    registrations: Vec<Option<String>>,
+    /// The cluster id and the incarnation id in each registration.
+    registrations: Vec<[Option<String>; 2]>,
     /// The broker epoch in each heartbeat.
     heartbeats: Vec<String>,
     has_heartbeat_before_registration: bool,
@@ -121,7 +121,9 @@ fn broker_requests(capture: &Path) -> BTreeMap<String, BrokerRequests> {
         match value("kraft.api_key").as_deref() {
             Some("62") if is_request => {
                 let broker = brokers.entry(id).or_default();
-                broker.registrations.push(value("kraft.incarnation_id"));
+                broker
+                    .registrations
+                    .push(["kraft.cluster_id", "kraft.incarnation_id"].map(value));
             }
             Some("63") if is_request => {
                 let broker = brokers.entry(id).or_default();

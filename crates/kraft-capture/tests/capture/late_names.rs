@@ -76,7 +76,7 @@ fn export(steps: &[Step]) -> (Vec<String>, u64) {
     let position = Rc::clone(&searched);
     let reader = Reader::new().file(&file).on_name_search(move |event| match event {
         NameSearchEvent::Progress(progress) if Some(progress.position) < progress.size => {
-            position.set(progress.position)
+            position.set(progress.position);
         }
         _ => {}
     });
