@@ -77,6 +77,8 @@ fn all_forms_of_input_give_the_same_tree() {
         .flat_map(u16::to_le_bytes)
         .collect::<Vec<_>>();
     assert_eq!(run(&[], utf16), expected);
+    let in_windows_1252 = [b"# caf\xe9\r\n", SMALL.as_bytes()].concat();
+    assert_eq!(run(&[], in_windows_1252), expected);
 
     let headers = "000000000000 000000000000 0800 4500003a 00004000 40060000 7f000001 7f000001 \
                    b9ea2384 00000001 00000001 50180040 00000000";

@@ -182,6 +182,19 @@ fn a_file_names_the_topic_ids_that_the_capture_does_not() {
 }
 
 #[test]
+fn a_file_with_topic_names_may_be_utf16() {
+    let text = std::fs::read_to_string("captures/questions/live.topics.txt").expect("the file exists");
+    let utf16 = Vec::from_iter(format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes));
+    let from_utf16 = run(&[
+        "records",
+        "--topic-names",
+        &write_file("topics-utf16.txt", utf16),
+        NO_NAME,
+    ]);
+    assert_eq!(from_utf16.stdout, run(&["records", TOPIC_NAMES, NO_NAME]).stdout);
+}
+
+#[test]
 fn a_file_without_valid_topic_ids_is_an_error() {
     for (content, reason) in [
         (

@@ -123,24 +123,12 @@ fn read_stream(name: &str, stream: impl Read) -> io::Result<Vec<u8>> {
         ));
     }
 
-    // Windows PowerShell redirects text as UTF-16.
-    if let Some(encoded) = content.strip_prefix(b"\xff\xfe") {
-        let units: Vec<u16> = encoded
-            .chunks_exact(2)
-            .map(|unit| u16::from_le_bytes([unit[0], unit[1]]))
-            .collect();
-        if let Ok(bytes) = parse_hex(&String::from_utf16_lossy(&units)) {
-            return Ok(bytes);
-        }
-    }
     // Text has no zero bytes. A message has them in its size or its API key, and nearly always in its correlation id.
-    if content.contains(&0) {
+    let (text, ..) = encoding_rs::UTF_8.decode(&content);
+    if text.contains('\0') {
         return Ok(content);
     }
-    let Ok(text) = std::str::from_utf8(&content) else {
-        return Ok(content);
-    };
-    parse_hex(text).map_err(|error| fail(format!("is not hex: {error}")))
+    parse_hex(&text).map_err(|error| fail(format!("is not hex: {error}")))
 }
 
 /// Converts hex to bytes. Of a dump of whole packets, only the TCP payload of the first connection with data is kept.

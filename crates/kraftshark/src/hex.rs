@@ -20,7 +20,6 @@ const TITLES: [&str; 5] = ["=====", "Follow: ", "Filter: ", "Node ", "unsigned i
 /// # Errors
 /// If the text is not hex, or lines of a dump are missing. The error has the line and the remedy.
 pub(crate) fn parse(text: &str) -> Result<Vec<Vec<u8>>, String> {
-    let text = text.trim_start_matches('\u{feff}');
     if let Some(bytes) = printed::parse(text) {
         return Ok(vec![bytes?]);
     }

@@ -1,15 +1,17 @@
 //! Follows a key log that the user has named. It may be a pipe, and may grow, be truncated or be replaced.
 
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, ErrorKind, Read, Seek, SeekFrom};
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
+use encoding_rs::{Decoder, UTF_8};
+
 use super::key_log::KeyLog;
 
 /// No line of a key log has this many bytes.
-const MAX_LINE_LENGTH: u64 = 4096;
+const MAX_LINE_LENGTH: usize = 4096;
 
 /// A file that begins with this many lines of other text is no key log.
 const MAX_FOREIGN_LINES: u32 = 1000;
@@ -27,13 +29,15 @@ const BACKLOG_TIMEOUT: Duration = Duration::from_secs(1);
 /// A key log, and how far it was read.
 pub(super) struct KeyLogFile {
     path: PathBuf,
-    reader: BufReader<File>,
+    file: File,
+    /// Turns the bytes into text, as their byte order mark says.
+    decoder: Decoder,
     /// The length and the modification time of a regular file, when it was last opened.
     version: Option<(u64, SystemTime)>,
     /// The first bytes of that version.
     head: Vec<u8>,
     /// The last line, until it is complete.
-    line: Vec<u8>,
+    line: String,
     has_secrets: bool,
     /// The number of lines with anything but a secret or a comment.
     foreign_lines: u32,
@@ -49,10 +53,11 @@ impl KeyLogFile {
         let unreadable = |error: io::Error| io::Error::new(error.kind(), format!("{name} cannot be read: {error}"));
         let mut file = KeyLogFile {
             path: path.to_owned(),
-            reader: BufReader::new(open(path, is_live).map_err(unreadable)?),
+            file: open(path, is_live).map_err(unreadable)?,
+            decoder: UTF_8.new_decoder(),
             version: None,
             head: Vec::new(),
-            line: Vec::new(),
+            line: String::new(),
             has_secrets: false,
             foreign_lines: 0,
         };
@@ -114,38 +119,58 @@ impl KeyLogFile {
         if !metadata.is_file() || version == self.version {
             return Ok(false);
         }
-        let mut reader = BufReader::new(File::open(&self.path)?);
+        let mut file = File::open(&self.path)?;
         let mut head = Vec::new();
-        reader.by_ref().take(HEAD_LENGTH).read_to_end(&mut head)?;
+        file.by_ref().take(HEAD_LENGTH).read_to_end(&mut head)?;
 
-        let mut position = self.reader.stream_position()?;
+        let mut position = self.file.stream_position()?;
         if position > metadata.len() || !head.starts_with(&self.head) {
             position = 0;
+            self.decoder = UTF_8.new_decoder();
             self.line.clear();
         }
-        reader.seek(SeekFrom::Start(position))?;
-        self.reader = reader;
+        file.seek(SeekFrom::Start(position))?;
+        self.file = file;
         self.version = version;
         self.head = head;
         Ok(true)
     }
 
     fn read_new_lines(&mut self, log: &mut KeyLog) -> io::Result<()> {
-        while self.has_secrets || self.foreign_lines < MAX_FOREIGN_LINES {
-            let mut limited = self.reader.by_ref().take(MAX_LINE_LENGTH);
-            if limited.read_until(b'\n', &mut self.line)? == 0 {
-                break;
-            }
-            if log.add_line(&self.line) {
-                self.has_secrets = true;
-            } else if !matches!(self.line.trim_ascii(), [] | [b'#', ..]) {
-                self.foreign_lines = self.foreign_lines.saturating_add(1);
-            }
-            if self.line.ends_with(b"\n") || self.line.len() as u64 >= MAX_LINE_LENGTH {
-                self.line.clear();
+        let mut bytes = [0; 8192];
+        while self.may_be_key_log() {
+            let length = match self.file.read(&mut bytes) {
+                Ok(0) => break,
+                Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+                result => result?,
+            };
+            let mut text = std::mem::take(&mut self.line);
+            text.reserve(self.decoder.max_utf8_buffer_length(length).unwrap_or_default());
+            let _ = self.decoder.decode_to_string(&bytes[..length], &mut text, false);
+            for line in text.split_inclusive('\n') {
+                self.add_line(line, log);
             }
         }
         Ok(())
+    }
+
+    const fn may_be_key_log(&self) -> bool {
+        self.has_secrets || self.foreign_lines < MAX_FOREIGN_LINES
+    }
+
+    /// Adds a line. One that is incomplete is added again with its rest, because the file may just as well end here.
+    fn add_line(&mut self, line: &str, log: &mut KeyLog) {
+        if !self.may_be_key_log() {
+            return;
+        }
+        if log.add_line(line.as_bytes()) {
+            self.has_secrets = true;
+        } else if !matches!(line.as_bytes().trim_ascii(), [] | [b'#', ..]) {
+            self.foreign_lines = self.foreign_lines.saturating_add(1);
+        }
+        if !line.ends_with('\n') && line.len() < MAX_LINE_LENGTH {
+            line.clone_into(&mut self.line);
+        }
     }
 }
 

@@ -50,6 +50,26 @@ fn in_a_stream_the_secrets_apply_from_where_they_stand() {
 }
 
 #[test]
+fn a_key_log_may_have_a_byte_order_mark_and_be_utf16() {
+    let capture = parts_of(VARIETY);
+    let packets = capture.without_secrets();
+    let text = String::from_utf8_lossy(capture.key_log.as_ref());
+    let secrets = Vec::from_iter(
+        text.lines()
+            .filter(|line| line.contains("TRAFFIC_SECRET_0") || line.contains("RANDOM")),
+    );
+    let with_mark = format!("\u{feff}{}", secrets.join("\r\n"));
+    let utf16 = Vec::from_iter(with_mark.encode_utf16().flat_map(u16::to_le_bytes));
+    let [plain, marked, wide] = [secrets.join("\n").into_bytes(), with_mark.into_bytes(), utf16].map(|content| {
+        let reader = Reader::new()
+            .stream("", &packets[..])
+            .keys(write_file("saved.keys", content));
+        reader.report().expect("it is a key log").capture.messages
+    });
+    assert!(plain > 0 && marked == plain && wide == plain, "{plain} {marked} {wide}");
+}
+
+#[test]
 fn a_key_log_may_grow_after_the_first_records_of_a_connection() {
     let capture = parts_of(VARIETY);
     let packets = capture.without_secrets();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use data_encoding::BASE64URL_NOPAD;
+use encoding_rs::UTF_8;
 use foldhash::HashMap;
 
 /// The names that the user has given for topic ids.
@@ -17,7 +18,7 @@ impl TopicList {
     /// # Errors
     /// If the file cannot be read, has an invalid name or id, or has no id. The message names the file.
     pub fn add_file(&mut self, path: &Path) -> io::Result<()> {
-        let result = fs::read(path).and_then(|bytes| self.add_text(&String::from_utf8_lossy(&bytes)));
+        let result = fs::read(path).and_then(|bytes| self.add_text(&UTF_8.decode(&bytes).0));
         result.map_err(|error| {
             let text = format!("Cannot read topic names from {}: {error}", path.display());
             io::Error::new(error.kind(), text)
@@ -25,8 +26,7 @@ impl TopicList {
     }
 
     fn add_text(&mut self, text: &str) -> io::Result<()> {
-        const BYTE_ORDER_MARK: char = '\u{feff}';
-        let words = Vec::from_iter(text.trim_start_matches(BYTE_ORDER_MARK).split_whitespace());
+        let words = Vec::from_iter(text.split_whitespace());
         let mut has_ids = false;
         for window in words.windows(4) {
             let ["Topic:", name, "TopicId:", id] = window else {
@@ -49,8 +49,7 @@ impl TopicList {
             }
         }
         if !has_ids {
-            let text =
-                "it has no topic id. Save the output of kafka-topics.sh --describe (Kafka 2.8 or later) as UTF-8";
+            let text = "it has no topic id. Save the output of kafka-topics.sh --describe (Kafka 2.8 or later)";
             return Err(invalid(text));
         }
         Ok(())
