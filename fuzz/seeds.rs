@@ -11,8 +11,9 @@ use kraft_protocol::schema::messages::{BATCHES, MESSAGE_SETS};
 use kraft_protocol::schema::{self, COORDINATOR_RECORDS, FieldType};
 use kraft_protocol::util::Direction;
 use kraft_testing::captured::{as_pdu, first_pass};
+use kraft_testing::fuzz::schema_files::{PROTO_SEEDS, RESPONSE_SEEDS};
 use kraft_testing::fuzz::{self, batches, codecs, connection, pdu};
-use kraft_testing::{avro, avro_generator, random};
+use kraft_testing::{avro, avro_generator, payloads, random};
 // This program shares the instrumented build of the targets, whose callbacks are in libFuzzer.
 use libfuzzer_sys as _;
 use serde_json::{Value as Json, json};
@@ -43,7 +44,20 @@ fn main() {
     }
     seed_avro(fuzz_dir);
     seed_protobuf(fuzz_dir);
+    seed_schema_files(fuzz_dir);
     seed_tls(fuzz_dir);
+}
+
+/// Writes inputs for the targets `proto_file`, `responses` and `framings`.
+fn seed_schema_files(fuzz_dir: &Path) {
+    for (target, seeds) in [("proto_file", PROTO_SEEDS), ("responses", RESPONSE_SEEDS)] {
+        for (number, seed) in seeds.iter().enumerate() {
+            write(fuzz_dir, target, "typed", number, seed);
+        }
+    }
+    for (number, (_, order)) in payloads::framed_orders().iter().enumerate() {
+        write(fuzz_dir, "framings", "order", number, &fuzz::framings::input(order));
+    }
 }
 
 /// Writes inputs for the target `protobuf`: the values in the recording.

@@ -88,7 +88,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('-t', '-t', [CompletionResultType]::ParameterName, 'Print only the records of this topic, given by name or by id; repeatable')
             [CompletionResult]::new('--topic', '--topic', [CompletionResultType]::ParameterName, 'Print only the records of this topic, given by name or by id; repeatable')
             [CompletionResult]::new('--direction', '--direction', [CompletionResultType]::ParameterName, 'Print only the records that are produced, or only those that are fetched')
-            [CompletionResult]::new('--schemas', '--schemas', [CompletionResultType]::ParameterName, 'Decode Avro and Protobuf with the schemas in this folder')
+            [CompletionResult]::new('--schemas', '--schemas', [CompletionResultType]::ParameterName, 'Decode keys and values with the schemas in this file or folder')
             [CompletionResult]::new('--client', '--client', [CompletionResultType]::ParameterName, 'Limit the output to this client; repeatable')
             [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka')
             [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; repeatable')

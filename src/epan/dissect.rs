@@ -5,11 +5,11 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 use kraft_analysis::{Analysis, AnalysisOptions, Pass};
+use kraft_datum::DatumDecoder;
 use kraft_diagnosis::checks::Verification;
 use kraft_net::Segment;
 use kraft_net::ports::Ports;
 use kraft_protocol::bytes::{DecodeStop, StopReason};
-use kraft_protocol::decode::datum::DatumDecoder;
 use kraft_protocol::util::{Direction, PduId, TimeDelta, TopicList};
 use kraft_report::{EvidenceLog, Marks, Taps};
 use kraft_state::Reassembly;
@@ -117,18 +117,21 @@ unsafe fn port_ranges(list: *const sys::range_t) -> Vec<RangeInclusive<u16>> {
         .collect()
 }
 
-/// Sets the folder with the schemas of the open file. `folder` is null if there is none.
+/// Sets the file or folder with the schemas of the open file. `path` is null if there is none.
 ///
 /// # Safety
-/// `folder` must be null or point to a NUL-terminated string.
+/// `path` must be null or point to a NUL-terminated string.
 #[unsafe(no_mangle)]
-unsafe extern "C" fn kraft_set_schema_folder(folder: *const c_char) {
+unsafe extern "C" fn kraft_set_schemas(path: *const c_char) {
     with_plugin(|plugin| {
-        plugin.paint.decoder = None;
-        if !folder.is_null() {
+        plugin.paint.decoder = DatumDecoder::default();
+        if !path.is_null() {
             // SAFETY: as the caller promises.
-            let folder = unsafe { CStr::from_ptr(folder) }.to_string_lossy();
-            plugin.paint.decoder = Some(DatumDecoder::new(Path::new(&*folder)));
+            let path = unsafe { CStr::from_ptr(path) }.to_string_lossy();
+            plugin.paint.decoder = DatumDecoder::new(Path::new(&*path));
+        }
+        if let Some(problem) = plugin.paint.decoder.path_problem() {
+            paint::warn_of_schemas(problem, &mut plugin.paint.schema_warnings);
         }
     });
 }

@@ -41,12 +41,12 @@ impl Exports {
     /// Starts the export with this listener, and takes its arguments.
     ///
     /// # Errors
-    /// If there is a display filter, and the export takes none.
+    /// If there is a display filter, and the export takes none, or if the schemas for records cannot be used.
     pub(super) fn start(
         &mut self,
         listener: u32,
         arguments: OptionArguments,
-        schema_folder: Option<&Path>,
+        schemas: Option<&Path>,
     ) -> Result<(), String> {
         let mut filter = RecordFilter {
             groups: arguments.narrowing.groups,
@@ -63,7 +63,8 @@ impl Exports {
 
         match listener {
             sys::KRAFT_RECORDS => {
-                self.records = Some(RecordPrinter::new(filter, schema_folder));
+                let export = RecordExport::new(filter, schemas).map_err(|error| error.to_string())?;
+                self.records = Some(RecordPrinter::new(export));
                 return Ok(());
             }
             sys::KRAFT_MESSAGES => {
@@ -179,10 +180,9 @@ pub(super) struct RecordPrinter {
 }
 
 impl RecordPrinter {
-    /// Starts an export of the records that pass `filter`, which decodes Avro and Protobuf if there is a folder with schemas.
-    fn new(filter: RecordFilter, schema_folder: Option<&Path>) -> RecordPrinter {
+    fn new(export: RecordExport) -> RecordPrinter {
         RecordPrinter {
-            export: RecordExport::new(filter, schema_folder),
+            export,
             transfers: Vec::new(),
             failure: None,
         }

@@ -3,10 +3,10 @@
 use std::ptr;
 
 use kraft_analysis::{Analysis, Batch, Dissection, Pass, Pdu, QueuedInput, QueuedPayload};
+use kraft_datum::{DatumDecoder, DatumProblem};
 use kraft_net::{Segment, Side, TcpHeader, TrackedSegment};
 use kraft_protocol::bytes::{ExpertInfo, Tape};
 use kraft_protocol::decode::RecordsWanted;
-use kraft_protocol::decode::datum::DatumDecoder;
 use kraft_protocol::util::{ConnectionId, FrameRef};
 use kraft_report::{EvidenceLog, Marks, TapId, TappedPdu, Taps};
 
@@ -67,8 +67,10 @@ pub(super) struct Plugin {
 /// The state of painting that outlasts a PDU.
 #[derive(Default)]
 pub(super) struct PaintState {
-    /// The decoder for the schema folder of the preference; `None` if that is not set.
-    pub(super) decoder: Option<DatumDecoder>,
+    /// The decoder for the schemas of the preference.
+    pub(super) decoder: DatumDecoder,
+    /// The problems with those schemas of which tshark has warned.
+    pub(super) schema_warnings: Vec<DatumProblem>,
     /// The number of tree items that are reserved for JSON in the current frame.
     pub(super) json_items: u32,
     /// A buffer for texts, to avoid an allocation for each.

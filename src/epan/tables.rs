@@ -16,7 +16,6 @@ use std::sync::{Mutex, OnceLock};
 use kraft_analysis::Analysis;
 use kraft_analysis::QueuedInput;
 use kraft_protocol::bytes::Tape;
-use kraft_protocol::decode::datum::DatumDecoder;
 use kraft_report::not_read::describe_analysis_off;
 use kraft_report::{
     EVENTS_TAP, HTML_TAP, JSON_TAP, NameMasker, REPORT_TAP, Report, Scope, Style, TableSection, Tap, TapId,
@@ -347,9 +346,9 @@ fn start_option(listener: u32, text: &str, plugin: &mut Plugin) -> Result<Range<
     }
 
     if listener >= sys::KRAFT_RECORDS {
-        let schema_folder = plugin.paint.decoder.as_ref().map(DatumDecoder::folder);
+        let schemas = plugin.paint.decoder.path();
         plugin.exports.has_second_pass = demand::has_second_pass();
-        plugin.exports.start(listener, arguments, schema_folder)?;
+        plugin.exports.start(listener, arguments, schemas)?;
     } else if let Ok(mut requests) = REPORT_REQUESTS.lock() {
         requests.insert(listener, arguments);
     }

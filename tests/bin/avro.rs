@@ -40,7 +40,7 @@ fn each_cause_of_undecoded_avro_is_reported_once() {
     assert_eq!(output.status.code(), Some(3));
     assert_eq!(messages.matches("2 keys or values").count(), 3, "{messages}");
     for cause in [
-        "has neither 999.avsc nor 999.proto",
+        "Schema 999 (Schema Registry prefix) is missing",
         "the bytes end too early",
         "bytes are left over",
     ] {

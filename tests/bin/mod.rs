@@ -8,6 +8,7 @@ mod clients;
 mod command;
 mod decode;
 mod extract;
+mod framings;
 mod messages;
 mod protobuf;
 mod questions;

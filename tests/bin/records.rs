@@ -136,7 +136,7 @@ fn a_misspelled_topic_or_schema_folder_gets_a_message() {
 
     let outcome = wait_for(start(&["records", "--schemas", "no-such-folder", SHOP]));
     assert_eq!((outcome.status, &*outcome.stdout), (2, ""));
-    assert!(outcome.stderr.contains("no-such-folder cannot be read"), "{outcome:?}");
+    assert!(outcome.stderr.contains("no-such-folder does not exist"), "{outcome:?}");
 }
 
 #[test]

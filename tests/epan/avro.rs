@@ -98,14 +98,14 @@ fn a_filter_finds_an_avro_field_by_path_and_value() {
 fn values_that_are_not_decoded_have_a_note_with_the_remedy() {
     let notes = on_recording(&["-q", "-z", "expert,note"]);
     let expected = [
-        "has neither 999.avsc nor 999.proto. Download schema 999",
+        "Schema 999 (Schema Registry prefix) is missing. Download the registry's /schemas again, or save it as 999.avsc",
         "schema 3: the bytes end too early in the field payment. Check the producer's serializer",
         "schema 3: bytes are left over",
     ];
     for text in expected {
         assert!(notes.contains(text), "{text} is not in {notes}");
     }
-    let counts = ["The schema folder", "Not valid Avro"].map(|start| notes.matches(start).count());
+    let counts = ["is missing", "Not valid Avro"].map(|start| notes.matches(start).count());
     assert_eq!(counts, [1, 2], "{notes}");
 }
 
@@ -123,7 +123,7 @@ fn the_export_of_tshark_uses_the_schemas_of_the_preference() {
 #[test]
 fn a_missing_folder_is_a_note_but_an_unset_preference_is_not() {
     let tree = tshark().run(&["-r", &recording(), "-o", "kraft.schemas:/no/such/folder", "-V"]);
-    assert!(tree.contains("The schema folder /no/such/folder does not exist. Correct the preference"));
+    assert!(tree.contains("/no/such/folder does not exist. Check the path"));
     assert!(!tshark().run(&["-r", &recording(), "-V"]).contains("Avro"));
 }
 

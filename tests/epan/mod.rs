@@ -19,6 +19,7 @@ mod filters;
 mod first_bytes;
 mod floods;
 mod follow;
+mod framings;
 mod golden;
 mod hosts;
 mod icmp;

@@ -108,6 +108,8 @@ struct BrokerRequests {
     registrations: Vec<[Option<String>; 2]>,
     /// The broker epoch in each heartbeat.
     heartbeats: Vec<String>,
+    /// The number of heartbeats before the last registration.
+    earlier_heartbeats: usize,
     has_heartbeat_before_registration: bool,
 }
 
@@ -121,6 +123,7 @@ fn broker_requests(capture: &Path) -> BTreeMap<String, BrokerRequests> {
         match value("kraft.api_key").as_deref() {
             Some("62") if is_request => {
                 let broker = brokers.entry(id).or_default();
+                broker.earlier_heartbeats = broker.heartbeats.len();
                 broker
                     .registrations
                     .push(["kraft.cluster_id", "kraft.incarnation_id"].map(value));
@@ -166,9 +169,18 @@ fn the_brokers_table_agrees_with_the_protocol_tree() {
             let latest = broker.registrations.last();
             let attempts = broker.registrations.iter().filter(|id| Some(*id) == latest).count();
             assert!(rows.iter().any(|(_, counts)| counts[0] == attempts), "{context}");
+            // The latest process may also send a wrong epoch.
+            let later = &broker.heartbeats[broker.earlier_heartbeats..];
+            let with_other_epoch = later
+                .iter()
+                .filter(|sent| rows.iter().all(|(epoch, _)| epoch != *sent))
+                .count();
             for (epoch, counts) in rows {
                 let heartbeats = broker.heartbeats.iter().filter(|sent| *sent == epoch).count();
-                assert_eq!(counts[1], heartbeats, "{context}");
+                assert!(
+                    [heartbeats, heartbeats + with_other_epoch].contains(&counts[1]),
+                    "{context}"
+                );
             }
         }
         in_table.len()

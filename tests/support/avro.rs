@@ -1,5 +1,6 @@
 //! Writes Avro schemas and data.
 
+use kraft_datum::DatumDecoder;
 use serde_json::{Value as Json, json};
 
 /// An `int` or `long`.
@@ -32,4 +33,12 @@ pub fn record(name: &str, fields: &[(&str, Json)]) -> Json {
         .map(|(name, schema)| json!({"name": name, "type": schema}))
         .collect();
     json!({"type": "record", "name": name, "fields": fields})
+}
+
+/// A decoder whose schemas have the ids 1, 2 and so on.
+pub fn decoder_with(schemas: &[impl ToString]) -> DatumDecoder {
+    let files = (1..)
+        .zip(schemas)
+        .map(|(id, schema)| (format!("{id}.avsc"), schema.to_string()));
+    DatumDecoder::with_files(Vec::from_iter(files).iter().map(|(name, text)| (&**name, &**text)))
 }

@@ -3,9 +3,9 @@
 use std::fmt::{self, Display, Formatter};
 
 use kraft_analysis::Analysis;
+use kraft_datum::DATUM_EXPERT_INFOS;
 use kraft_diagnosis::{Evidence, ExpertItem as LoggedItem, ExpertTarget, PduOrFrame, Rule};
 use kraft_protocol::bytes::{ByteRange, ExpertGroup, ExpertInfo, FAULT_EXPERT_INFOS, Severity};
-use kraft_protocol::decode::datum::DATUM_EXPERT_INFOS;
 use kraft_protocol::util::PduId;
 use kraft_report::MARK_EXPERT_INFOS;
 

@@ -29,6 +29,7 @@ pub mod kafka_json;
 pub mod newer;
 pub mod openings;
 pub mod pages;
+pub mod payloads;
 pub mod produce;
 pub mod produce_v3;
 pub mod protocols;

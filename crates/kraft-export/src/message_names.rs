@@ -3,10 +3,10 @@
 use std::sync::LazyLock;
 
 use foldhash::HashSet;
+use kraft_datum::DATUM_EXPERT_INFOS;
 use kraft_diagnosis::ExpertTarget;
 use kraft_diagnosis::checks::expert_rules;
 use kraft_protocol::bytes::{ExpertInfo, FAULT_EXPERT_INFOS};
-use kraft_protocol::decode::datum::DATUM_EXPERT_INFOS;
 use kraft_protocol::schema::{FILTER_NAMES, FilterId, generated};
 
 /// The generated fields that depend on later frames.

@@ -18,16 +18,8 @@ const FLUSH_INTERVAL: Duration = Duration::from_millis(200);
 /// Prints the records, and then on standard error what could not be read.
 ///
 /// # Errors
-/// If a capture or the folder of schemas cannot be opened, or the output cannot be written.
+/// If a capture or the schemas cannot be opened, or the output cannot be written.
 pub(crate) fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
-    if let Some(folder) = &arguments.schemas {
-        if let Err(error) = folder.read_dir() {
-            let folder = folder.display();
-            return Err(io::Error::other(format!(
-                "{folder} cannot be read: {error}. --schemas takes a folder of ID.avsc files"
-            )));
-        }
-    }
     let if_empty = match arguments.topic[..] {
         [] => None,
         _ if !arguments.input.client.is_empty() => Some("No record matches both --topic and --client"),
@@ -48,8 +40,8 @@ fn with_filter<'a>(mut reader: Reader<'a>, arguments: &RecordsArguments) -> Read
     for topic in &arguments.topic {
         reader = reader.topic(topic);
     }
-    if let Some(folder) = &arguments.schemas {
-        reader = reader.schemas(folder);
+    if let Some(path) = &arguments.schemas {
+        reader = reader.schemas(path);
     }
     match arguments.direction {
         Some(DirectionArgument::Produce) => reader.direction(RecordDirection::Produce),

@@ -99,8 +99,8 @@ typedef struct {
     guint max_message_size;     /* in bytes, without the size prefix */
     guint session_timeout_ms;
     kraft_bool verifies_all_records;
-    const char *schema_folder;
-    gboolean has_schema_folder; /* when the file was opened */
+    const char *schemas;
+    gboolean has_schemas; /* when the file was opened */
 } kraft_preferences;
 
 extern kraft_preferences kraft_prefs;

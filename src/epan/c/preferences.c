@@ -9,7 +9,7 @@ kraft_preferences kraft_prefs = {
     .verifies_all_records = TRUE,
     .max_message_size = 100 * 1024 * 1024,
     .session_timeout_ms = 9000,
-    .schema_folder = "",
+    .schemas = "",
 };
 
 static const char *topic_names_file = "";
@@ -44,10 +44,10 @@ kraft_register_preferences(void)
         "The report decompresses and checks all records. Turn this off to get it faster: it then checks only the header and the "
         "checksum of each batch.",
         &kraft_prefs.verifies_all_records);
-    prefs_register_directory_preference(module, "schemas", "Folder with Avro and Protobuf schemas",
-        "Keys and values with the prefix of a Schema Registry are decoded with the file ID.avsc or ID.proto in this folder, "
-        "where ID is their schema id. Without a prefix, the files TOPIC-key and TOPIC-value with these extensions apply.",
-        &kraft_prefs.schema_folder);
+    prefs_register_directory_preference(module, "schemas", "Schemas (folder or file)",
+        "The saved response of a registry to GET /schemas, or a folder with such responses, or with files that are named "
+        "after an id or a topic, such as 42.avsc or orders-value.proto.",
+        &kraft_prefs.schemas);
     prefs_register_filename_preference(module, "topic_names", "File with topic names",
         "The output of kafka-topics.sh --describe, for topic ids whose names are not in the capture.", &topic_names_file, FALSE);
 }
@@ -85,8 +85,8 @@ kraft_start_analysis(void)
         kraft_prefs.verifies_all_records, reassembles, tcp_preference("reassemble_out_of_order", FALSE),
         topic_names_file ? topic_names_file : "");
     range_foreach(broker_ports, add_broker_port, NULL);
-    kraft_prefs.has_schema_folder = kraft_prefs.schema_folder && kraft_prefs.schema_folder[0] != '\0';
-    kraft_set_schema_folder(kraft_prefs.has_schema_folder ? kraft_prefs.schema_folder : NULL);
+    kraft_prefs.has_schemas = kraft_prefs.schemas && kraft_prefs.schemas[0] != '\0';
+    kraft_set_schemas(kraft_prefs.has_schemas ? kraft_prefs.schemas : NULL);
 }
 
 /* Whether the analysis runs. The user can turn it off with its preference, or by disabling the protocol. */

@@ -9,6 +9,7 @@
 mod aliases;
 mod content;
 mod datum;
+mod datum_budget;
 mod experts;
 mod generated;
 mod marks;
@@ -19,5 +20,6 @@ mod tree;
 mod values;
 
 pub(super) use self::content::write_transcript;
+pub(super) use self::datum::warn_of_schemas;
 pub(super) use self::marks::{paint_connection, paint_marks};
 pub(super) use self::pdu::{paint, paint_failure};

@@ -1,11 +1,13 @@
 //! The state while one PDU is painted. The other files of this folder add methods for each kind of item.
 
 use kraft_analysis::AnnotatedPdu;
+use kraft_datum::{DatumDecoder, DatumProblem};
 use kraft_diagnosis::ExpertItem;
 use kraft_protocol::bytes::{ByteRange, FieldId, FoundValue};
-use kraft_protocol::decode::datum::DatumDecoder;
+use kraft_protocol::views::batches::Record;
 use smallvec::SmallVec;
 
+use super::datum_budget::DatumBudget;
 use super::generated::GeneratedItems;
 use crate::epan::demand::is_tshark_without_printed_fields;
 use crate::epan::frames::FrameNumbers;
@@ -19,7 +21,7 @@ pub(super) const MAX_ITEMS: u32 = 900_000;
 ///
 /// An item takes about 300 bytes, so if only a filter reads the items, their number is limited in proportion to the
 /// size of the message. This lower limit only applies in tshark without `-e`, where a warning can be printed. It does
-/// not apply if keys or values are decoded, because they have a field for every few bytes.
+/// not apply if keys or values are decoded, because they have a field for every few bytes: see [`datum_budget`].
 pub(super) fn max_items(packet: &Packet) -> u32 {
     const ITEMS_PER_BYTE: u32 = 2;
     const ITEMS_OF_LARGE_MESSAGE: u32 = 90_000;
@@ -31,6 +33,12 @@ pub(super) fn max_items(packet: &Packet) -> u32 {
     let length = packet.captured_length;
     let of_large_message = (length / BYTES_PER_FURTHER_ITEM).clamp(ITEMS_OF_LARGE_MESSAGE, MAX_ITEMS);
     length.saturating_mul(ITEMS_PER_BYTE).clamp(MIN_ITEMS, of_large_message)
+}
+
+/// The limits for the decoded keys and values of a PDU, if only a filter in tshark reads them.
+pub(super) fn datum_budget(packet: &Packet) -> Option<DatumBudget> {
+    let is_only_filtered = packet.needs_payloads != 0 && !packet.is_visible() && is_tshark_without_printed_fields();
+    is_only_filtered.then(|| DatumBudget::of_message(packet.captured_length as usize))
 }
 
 /// The number of items that even the smallest PDU may have.
@@ -69,10 +77,16 @@ pub(super) struct Painter<'p> {
     pub(super) worst_own_expert: Option<RegisteredExpert>,
 
     // The parts of the `PaintState`.
+    /// `None` while a decoded key or value borrows it.
     pub(super) decoder: Option<&'p mut DatumDecoder>,
+    pub(super) schema_warnings: &'p mut Vec<DatumProblem>,
     pub(super) json_items: &'p mut u32,
     pub(super) text: &'p mut String,
 
+    /// The record whose fields are being added, if its headers may be needed.
+    pub(super) record: Option<Record<'p>>,
+    /// The limits for decoded keys and values; `None` unless only a filter reads them.
+    pub(super) datum_budget: Option<DatumBudget>,
     /// The last item and its field, in case a fault in it follows.
     pub(super) last_item: Option<(FieldId, Item<'p>)>,
     /// The bytes of the last timestamp or offset delta, until the absolute value has been added.
@@ -95,7 +109,7 @@ impl<'p> Painter<'p> {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.item_count >= self.max_items
+        self.item_count >= self.max_items || self.datum_budget.as_ref().is_some_and(DatumBudget::is_spent)
     }
 
     pub(super) fn generated_items(&self, parent: Item<'p>) -> GeneratedItems<'p> {

@@ -1,14 +1,16 @@
 //! Shows the payloads of records: keys, values, and values of headers. Below each are its schema id, its text, its decoded
 //! fields, and the items of a subdissector.
 
+use kraft_datum::{Content, DatumDecoder, DecodedPayload, Payload};
 use kraft_protocol::bytes::{ByteRange, FieldNode, FieldValue};
-use kraft_protocol::decode::datum::{Datum, JsonStart, TopicSchema};
+use kraft_protocol::decode::JsonShape;
 use kraft_protocol::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
-use kraft_protocol::decode::{JsonShape, schema_registry};
+use kraft_protocol::decode::schema_registry::{self, Framing, SchemaHeaders, SchemaId, find_schema};
 use kraft_protocol::schema::{FilterId, FilterValue, generated};
-use kraft_protocol::summary::records::printable_prefix;
+use kraft_protocol::summary::records::{JsonStart, printable_prefix};
 use kraft_protocol::util::{text, truncate_name};
 
+use super::datum::DECOMPRESSED;
 use super::painter::{Painter, TreeLevel};
 use crate::epan::demand::wants_json;
 use crate::epan::proto_tree::{Item, Packet, Subdissector};
@@ -55,20 +57,23 @@ impl PayloadRole {
             PayloadRole::Header => generated::RECORD_HEADER_VALUE_TEXT,
         }
     }
+}
 
-    /// The field that has the schema id of the payload. Headers have none.
-    fn schema_id_field(self) -> Option<FilterId> {
-        match self {
-            PayloadRole::Key => Some(generated::RECORD_KEY_SCHEMA_ID),
-            PayloadRole::Value => Some(generated::RECORD_VALUE_SCHEMA_ID),
-            PayloadRole::Header => None,
-        }
+/// The fields for the number and for the UUID of a schema.
+const fn schema_fields(is_key: bool) -> [FilterId; 2] {
+    if is_key {
+        [generated::RECORD_KEY_SCHEMA_ID, generated::RECORD_KEY_SCHEMA_UUID]
+    } else {
+        [generated::RECORD_VALUE_SCHEMA_ID, generated::RECORD_VALUE_SCHEMA_UUID]
     }
 }
 
-/// Whether a schema id is needed. If so, topic names must be tracked, because internal topics have no schema ids.
+/// Whether the id of a schema is needed. If so, topic names must be tracked, because internal topics have no schemas.
 pub(super) fn needs_schema_ids(packet: &Packet) -> bool {
-    packet.needs(generated::RECORD_KEY_SCHEMA_ID) || packet.needs(generated::RECORD_VALUE_SCHEMA_ID)
+    [true, false]
+        .into_iter()
+        .flat_map(schema_fields)
+        .any(|filter| packet.needs(filter))
 }
 
 /// The memory that the JSON dissector needs for a document, as a number of tree items.
@@ -79,7 +84,7 @@ fn json_items(shape: JsonShape) -> u32 {
     items.try_into().unwrap_or(u32::MAX)
 }
 
-impl Painter<'_> {
+impl<'p> Painter<'p> {
     /// Adds what is needed below a payload. In a visible tree, the parent in `level` is the item of the payload.
     #[inline(never)]
     pub(super) fn add_payload(&mut self, role: PayloadRole, node: &FieldNode, level: &TreeLevel) {
@@ -87,90 +92,125 @@ impl Painter<'_> {
         if packet.is_visible() {
             set_text_label(level.parent, node);
         }
-        if let Some(filter) = role.schema_id_field() {
-            let needs_datum = self.decoder.is_some() && packet.needs_payloads != 0;
-            if needs_datum || packet.needs(filter) {
-                self.add_schema_items(role, filter, node, level);
-            }
+        // The content borrows the decoder while items are added.
+        let decoder = self.decoder.take().expect("payloads are not nested");
+        let payload = self.payload_to_decode(role, node.payload(), level, decoder);
+        let has_schemas = decoder.path().is_some();
+        let decoded = payload.map(|payload| decoder.decode(&payload)).unwrap_or_default();
+
+        let range = node.payload_range();
+        if let Some(schema) = decoded.schema.filter(|_| shows_schema(&decoded, node.payload())) {
+            self.add_schema_id(role == PayloadRole::Key, schema, range, level.parent);
         }
+        self.add_decoded(level.parent, range, &decoded);
+        if !has_schemas {
+            self.warn_of_unset_schemas(&decoded);
+        }
+        let (plain, at) = match decoded.content {
+            Some(Content::Json(bytes)) if decoded.offset.is_none() => (bytes, None),
+            _ => {
+                let bytes = schema_registry::json_payload(node.payload());
+                (bytes, Some(range.at + (node.payload().len() - bytes.len()) as u32))
+            }
+        };
         // A visible tree alone does not need this field, because the label of the payload has the text already.
         if packet.registry.is_referenced(role.text_field()) {
-            if let Some(text) = text::as_printable_text(schema_registry::json_payload(node.payload())) {
-                let start = ByteRange {
-                    len: 0,
-                    ..node.payload_range()
-                };
-                let text = FilterValue::Text(text.as_bytes());
-                level.parent.add(role.text_field(), start, text).hide();
+            if let Some(text) = text::as_printable_text(plain) {
+                let start = ByteRange { len: 0, ..range };
+                level
+                    .parent
+                    .add(role.text_field(), start, FilterValue::Text(text.as_bytes()))
+                    .hide();
                 self.item_count += 1;
             }
         }
         if let Some(dissector) = self.selected_subdissector(role, level) {
             queue_subdissector(dissector, node, level.parent);
         } else if let (PayloadRole::Value, Some(json)) = (role, packet.json()) {
-            self.queue_json(json, node, level.parent);
+            self.queue_json(json, plain, at, level.parent);
         }
+        if payload.is_some() {
+            self.count_datum_values(decoder.values_read());
+        }
+        self.decoder = Some(decoder);
     }
 
-    /// Adds the schema id of a payload as `filter`, if it has one, and then its decoded fields or a note.
-    fn add_schema_items(&mut self, role: PayloadRole, filter: FilterId, node: &FieldNode, level: &TreeLevel) {
-        if self.is_in_internal_topic(level) {
-            return;
-        }
-        let bytes = node.payload();
-        let of_topic = self.topic_schema(role == PayloadRole::Key, level);
-
-        // The datum borrows the decoder while items are added.
-        let mut decoder = self.decoder.take();
-        let decoded = decoder
-            .as_mut()
-            .map_or(Ok(None), |decoder| decoder.decode(bytes, of_topic));
-        // The decoder overrides the heuristic: bytes that match a schema show whether they have a Schema Registry prefix,
-        // even if they look like numbers.
-        let has_id = match &decoded {
-            Ok(Some(datum)) => datum.bytes.len() < bytes.len(),
-            Err(_) if of_topic.is_none() => true,
-            _ => schema_registry::schema_id(bytes).is_some(),
+    /// A key or value with what may tell its schema. Returns `None` if it has none, or if nothing needs its content.
+    fn payload_to_decode<'a>(
+        &self,
+        role: PayloadRole,
+        bytes: &'a [u8],
+        level: &TreeLevel,
+        decoder: &DatumDecoder,
+    ) -> Option<Payload<'a>>
+    where
+        'p: 'a,
+    {
+        let is_key = role == PayloadRole::Key;
+        let mut headers = SchemaHeaders::none(is_key);
+        // The text of a value that AWS Glue has compressed is only known after decoding.
+        let needs_text = || {
+            self.packet.registry.is_referenced(role.text_field())
+                && find_schema(bytes, &headers).is_some_and(|framed| framed.is_compressed)
         };
-        let range = node.payload_range();
-        if let (Some((id, _)), true) = (
-            schema_registry::split_prefix(bytes),
-            has_id && self.packet.needs(filter),
-        ) {
-            let start = ByteRange { len: 0, ..range };
-            level.parent.add(filter, start, FilterValue::Int(id.into())).generated();
-            self.item_count += 1;
+        let is_needed = role != PayloadRole::Header
+            && (self.packet.needs_payloads != 0 || needs_schema_ids(self.packet) || needs_text());
+        if !is_needed || self.read_topic_name(level, schema_registry::is_internal_topic) == Some(true) {
+            return None;
         }
-        match decoded {
-            Ok(Some(datum)) => self.add_datum(level.parent, range, datum),
-            Ok(None) => {}
-            Err(problem) => self.add_datum_problem(level.parent, range, &problem),
+        for header in self.record.iter().flat_map(|record| record.headers()) {
+            let value = header.value().filter(|value| value.value != FieldValue::Null);
+            headers.add(header.key().unwrap_or_default(), value.map(|value| value.payload()));
         }
-        self.count_datum_values(decoder.as_ref().map_or(0, |decoder| decoder.values_read()));
-        self.decoder = decoder;
+        let of_topic = self
+            .read_topic_name(level, |topic| decoder.topic_schema(topic, is_key))
+            .flatten();
+        Some(Payload {
+            bytes,
+            headers,
+            of_topic,
+        })
+    }
+
+    fn add_schema_id(&mut self, is_key: bool, (framing, id): (Framing, SchemaId), payload: ByteRange, parent: Item) {
+        let [of_number, of_uuid] = schema_fields(is_key);
+        let start = ByteRange { len: 0, ..payload };
+        let item = match id.number().and_then(|number| u32::try_from(number).ok()) {
+            Some(number) if self.packet.needs(of_number) => {
+                parent.add(of_number, start, FilterValue::Int(number.into()))
+            }
+            None if self.packet.needs(of_uuid) => {
+                parent.add(of_uuid, start, FilterValue::Text(id.to_string().as_bytes()))
+            }
+            _ => return,
+        };
+        if framing != Framing::Prefix && self.packet.is_visible() {
+            item.append_label(|out| out.extend([" (", framing.name(), ")"]));
+        }
+        item.generated();
+        self.item_count += 1;
     }
 
     /// Decodes a key or value for the line of its record. Returns `None` if there is no schema that fits.
     pub(super) fn json_start(&mut self, bytes: &[u8], is_key: bool, level: &TreeLevel) -> Option<JsonStart> {
-        if self.decoder.is_none() || self.is_in_internal_topic(level) {
-            return None;
-        }
-        let of_topic = self.topic_schema(is_key, level);
+        let role = if is_key { PayloadRole::Key } else { PayloadRole::Value };
+        let payload = self.payload_to_decode(role, bytes, level, self.decoder.as_ref()?)?;
         let decoder = self.decoder.as_mut()?;
-        let json = decoder.decode(bytes, of_topic).ok().flatten().map(Datum::json_start);
+        let json = match decoder.decode(&payload) {
+            DecodedPayload {
+                content: Some(Content::Datum(datum)),
+                ..
+            } => Some(datum.json_start()),
+            DecodedPayload {
+                content: Some(Content::Json(json)),
+                offset: None,
+                ..
+            } => Some(json.iter().copied().take(JsonStart::new().inline_size()).collect()),
+            _ => None,
+        };
         let count = decoder.values_read();
         self.count_datum_values(count);
         json
-    }
-
-    fn is_in_internal_topic(&self, level: &TreeLevel) -> bool {
-        self.read_topic_name(level, schema_registry::is_internal_topic) == Some(true)
-    }
-
-    /// The file for the keys or values of the surrounding topic that have no prefix, if any.
-    fn topic_schema(&self, is_key: bool, level: &TreeLevel) -> Option<TopicSchema> {
-        let decoder = self.decoder.as_ref()?;
-        self.read_topic_name(level, |topic| decoder.topic_schema(topic, is_key))?
     }
 
     /// The dissector that Decode As or a script has selected for this part of the surrounding topic's records, if any.
@@ -181,12 +221,13 @@ impl Painter<'_> {
         self.read_topic_name(level, |topic| self.packet.subdissector(topic, role == PayloadRole::Key))?
     }
 
-    /// Queues a value for the JSON dissector, if it is JSON and the tree has room for its items.
-    fn queue_json(&mut self, json: Subdissector, node: &FieldNode, parent: Item) {
-        let Some(shape) = JsonShape::of(schema_registry::json_payload(node.payload())) else {
+    /// Queues a value for the JSON dissector, if it is JSON and the tree has room for its items. `at` is the offset of
+    /// `bytes`, or `None` if they were decompressed.
+    fn queue_json(&mut self, json: Subdissector, bytes: &[u8], at: Option<u32>, parent: Item) {
+        let Some(shape) = JsonShape::of(bytes) else {
             return;
         };
-        if !wants_json(node.payload().len(), shape.values) {
+        if !wants_json(bytes.len(), shape.values) {
             parent.append_label(|out| out.push_str(" (large, so only shown as JSON with -O kraft,json)"));
             return;
         }
@@ -202,7 +243,13 @@ impl Painter<'_> {
         }
         *self.json_items += items;
         self.max_items -= items;
-        queue_subdissector(json, node, parent);
+        let len = bytes.len() as u32;
+        match at {
+            Some(at) => parent.queue(json, ByteRange { at, len }),
+            None => parent
+                .with_data_source(DECOMPRESSED, bytes)
+                .queue(json, ByteRange { at: 0, len }),
+        }
     }
 
     /// Calls `read` with the name of the surrounding topic. Returns `None` if that is unknown.
@@ -213,6 +260,12 @@ impl Painter<'_> {
             None => topic.text().map(truncate_name).map(read),
         }
     }
+}
+
+/// Whether the id that a payload seems to name is shown. Without a schema that proves it, four bytes may be a length.
+fn shows_schema(decoded: &DecodedPayload, bytes: &[u8]) -> bool {
+    let is_prefix = matches!(decoded.schema, Some((Framing::Prefix, _)));
+    !is_prefix || decoded.content.is_some() || decoded.problem.is_some() || schema_registry::schema_id(bytes).is_some()
 }
 
 /// Labels a payload with its text, if it is printable. For filters and exports, it is still bytes.

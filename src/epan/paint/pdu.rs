@@ -6,7 +6,7 @@ use kraft_analysis::AnnotatedPdu;
 use kraft_protocol::bytes::ByteRange;
 use smallvec::SmallVec;
 
-use super::painter::{Painter, max_items};
+use super::painter::{Painter, datum_budget, max_items};
 use crate::epan::demand::warn_in_tshark;
 use crate::epan::frames::FrameNumbers;
 use crate::epan::plugin::PaintState;
@@ -39,9 +39,12 @@ pub(in crate::epan) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &Frame
         findings: pdu.findings(),
         attached_findings: SmallVec::new(),
         worst_own_expert: None,
-        decoder: state.decoder.as_mut(),
+        decoder: Some(&mut state.decoder),
+        schema_warnings: &mut state.schema_warnings,
         json_items: &mut state.json_items,
         text: &mut state.text,
+        record: None,
+        datum_budget: datum_budget(packet),
         last_item: None,
         pending_delta: None,
         item_count: 0,
@@ -82,6 +85,12 @@ fn add_fields(painter: &mut Painter) {
 
     if painter.pdu.tape.is_limited() || painter.has_omitted_items || generated.count > generated.limit {
         warn_of_missing_fields(painter.packet.frame);
+    } else if painter
+        .datum_budget
+        .as_ref()
+        .is_some_and(|budget| budget.has_skipped_repeats)
+    {
+        warn_of_skipped_repeats(painter.packet.frame);
     }
 }
 
@@ -93,6 +102,17 @@ fn warn_of_missing_fields(frame: u32) {
         warn_in_tshark(&format!(
             "Frame {frame} has more Kafka records or fields than are dissected, so filters and -e miss some. Later \
              frames may, too. To search the records, use -z kraft,records or kraftshark records."
+        ));
+    });
+}
+
+#[cold]
+fn warn_of_skipped_repeats(frame: u32) {
+    static WARNING: Once = Once::new();
+    WARNING.call_once(|| {
+        warn_in_tshark(&format!(
+            "Frame {frame} has so many decoded fields that repeats of a field with the same value are left out. Later frames \
+             may, too. Comparisons still find every value, but count() and scripts see fewer fields."
         ));
     });
 }

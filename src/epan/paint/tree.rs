@@ -3,10 +3,11 @@
 use kraft_protocol::bytes::{
     ByteRange, Fault, FieldId, FieldNode, FieldValue, LocatedFault, TapeEvent, TapeNode, TapeNodes,
 };
-use kraft_protocol::decode::records::{DELTAS, OFFSET_DELTA, RECORD_BATCH};
+use kraft_protocol::decode::records::{DELTAS, OFFSET_DELTA, RECORD, RECORD_BATCH, SET_ENTRY};
 use kraft_protocol::schema::messages::{FRAME, TAGS};
 use kraft_protocol::schema::{FieldStyle, FieldType, FilterId, FilterValue};
 use kraft_protocol::summary;
+use kraft_protocol::views::View;
 
 use super::content::starts_expanded;
 use super::painter::{Painter, TreeLevel};
@@ -123,6 +124,12 @@ impl<'p> Painter<'p> {
     fn add_subtree(&mut self, node: &FieldNode<'p>, mut level: TreeLevel<'p>) {
         if self.needs_topics {
             level.topic = summary::generic::topic_inside(node, level.topic);
+            match node.id {
+                RECORD => self.record = node.view().cast(),
+                // The old message formats have no headers.
+                SET_ENTRY => self.record = None,
+                _ => {}
+            }
         }
         if let Some(item) = self.add_item(node, &level) {
             level.parent = if self.packet.is_visible() && starts_expanded(node, self.item_count) {

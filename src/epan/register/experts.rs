@@ -4,9 +4,9 @@ use std::ffi::{CString, c_char, c_int};
 use std::mem;
 
 use foldhash::HashMap;
+use kraft_datum::DATUM_EXPERT_INFOS;
 use kraft_diagnosis::checks::expert_rules;
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, FAULT_EXPERT_INFOS, Severity};
-use kraft_protocol::decode::datum::DATUM_EXPERT_INFOS;
 use kraft_protocol::schema::generated;
 use kraft_report::MARK_EXPERT_INFOS;
 

@@ -6,8 +6,8 @@ use std::ptr;
 
 use foldhash::HashMap;
 use kraft_analysis::REPEATED_FIELDS;
+use kraft_datum::DATUM_EXPERT_INFOS;
 use kraft_protocol::bytes::FAULT_EXPERT_INFOS;
-use kraft_protocol::decode::datum::DATUM_EXPERT_INFOS;
 use kraft_protocol::decode::records::{
     CONTROL_VALUES, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE,
 };

@@ -12,7 +12,7 @@ mod serializer;
 mod values;
 mod writer;
 
-pub(crate) use copy::copy_document;
+pub(crate) use copy::{copy_document, parse_document};
 pub(crate) use escape::write_pretty;
 pub(crate) use values::{Address, Base64, lossy_text};
 pub(crate) use writer::JsonWriter;

@@ -2,12 +2,14 @@
 
 use std::io;
 
+use kraft_datum::Content;
 use kraft_protocol::object_tree::Value;
 use kraft_protocol::util::PduId;
 use serde::ser::{Serialize, SerializeMap, SerializeSeq, SerializeStruct, Serializer};
 
-use super::datum::{DatumExport, may_have_schema, prefixed_json};
+use super::datum::{DatumExport, DiscardBudget, may_have_schema};
 use super::record::{Record, RecordDirection, RecordHeader, RecordStatus, TimestampType};
+use super::transfer::Transfer;
 use crate::json::{Address, Base64, JsonWriter, copy_document, lossy_text};
 
 impl Record {
@@ -28,11 +30,7 @@ impl Serialize for Record {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut object = MapAsStruct(serializer.serialize_map(None)?);
         add_kcat_keys(self, &mut object)?;
-        for (keys, decoded) in [(KEY, &self.key_decoded), (PAYLOAD, &self.payload_decoded)] {
-            if let Some(decoded) = decoded {
-                object.serialize_field(keys.decoded, decoded)?;
-            }
-        }
+        add_trees(self, &mut object)?;
         add_origin(self, &mut object)?;
         object.end()
     }
@@ -49,22 +47,26 @@ pub(super) struct LineWriter {
 }
 
 impl LineWriter {
-    /// Writes the line that a record in the message `pdu` would have once it is decoded.
+    /// Writes the line that a record of `transfer` would have once it is decoded.
     ///
     /// # Errors
     /// If `out` cannot be written.
     pub(super) fn write(
         &mut self,
         record: &Record,
-        pdu: PduId,
-        decoder: Option<&mut DatumExport>,
+        transfer: &mut Transfer,
+        decoder: &mut DatumExport,
         out: &mut dyn io::Write,
     ) -> io::Result<()> {
         let mut json = JsonWriter::new(out, &mut self.buffer);
         json.raw(b"{");
         add_kcat_keys(record, &mut &mut json)?;
-        add_decoded(record, decoder, &mut json);
-        let origin_of = Some((pdu, record.status));
+        if may_have_schema(record) {
+            add_decoded(record, decoder, &mut transfer.discard_budget, &mut json);
+        } else {
+            add_trees(record, &mut &mut json)?;
+        }
+        let origin_of = Some((transfer.pdu, record.status));
         if self.origin_of == origin_of {
             json.raw(&self.origin);
         } else {
@@ -76,22 +78,44 @@ impl LineWriter {
     }
 }
 
-fn add_decoded(record: &Record, mut decoder: Option<&mut DatumExport>, json: &mut JsonWriter) {
-    if decoder.is_some() && !may_have_schema(record) {
-        decoder = None;
+/// Adds the same keys as [`add_trees`] would after decoding.
+fn add_decoded(record: &Record, decoder: &mut DatumExport, budget: &mut DiscardBudget, json: &mut JsonWriter) {
+    for (keys, is_key) in [(KEY, true), (PAYLOAD, false)] {
+        decoder.decode(record, is_key, budget, |content, window| {
+            match content {
+                Content::Datum(datum) => {
+                    json.entry(keys.decoded, &datum);
+                    if datum.has_named_type() {
+                        json.entry(keys.type_name, datum.type_name());
+                    }
+                }
+                Content::FieldNumbers(datum) => json.entry(keys.fields, &datum),
+                Content::Json(document) => copy_document(keys.decoded, document, json),
+            }
+            if let Some(window) = window {
+                json.entry(KEY_WINDOW, &window);
+            }
+        });
     }
-    for (keys, value, known, is_key) in [
-        (KEY, &record.key, &record.key_decoded, true),
-        (PAYLOAD, &record.payload, &record.payload_decoded, false),
-    ] {
-        if let Some(tree) = known {
-            json.entry(keys.decoded, tree);
-        } else if let Some(datum) = decoder.as_mut().and_then(|decoder| decoder.decode(record, is_key)) {
-            json.entry(keys.decoded, &datum);
-        } else if let Some(document) = prefixed_json(value) {
-            copy_document(keys.decoded, document, json);
-        }
-    }
+}
+
+/// Adds what a record has of the content of its key and value.
+fn add_trees<S: SerializeStruct>(record: &Record, object: &mut S) -> Result<(), S::Error> {
+    add_if_any(KEY.decoded, record.key_decoded.as_ref(), object)?;
+    add_if_any(KEY.type_name, record.key_type.as_ref(), object)?;
+    add_if_any(KEY.fields, record.key_fields.as_ref(), object)?;
+    add_if_any(KEY_WINDOW, record.key_window.as_ref(), object)?;
+    add_if_any(PAYLOAD.decoded, record.payload_decoded.as_ref(), object)?;
+    add_if_any(PAYLOAD.type_name, record.payload_type.as_ref(), object)?;
+    add_if_any(PAYLOAD.fields, record.payload_fields.as_ref(), object)
+}
+
+fn add_if_any<S: SerializeStruct>(
+    name: &'static str,
+    value: Option<&impl Serialize>,
+    object: &mut S,
+) -> Result<(), S::Error> {
+    value.map_or(Ok(()), |value| object.serialize_field(name, value))
 }
 
 fn add_kcat_keys<S: SerializeStruct>(record: &Record, object: &mut S) -> Result<(), S::Error> {
@@ -191,13 +215,19 @@ struct JsonKeys {
     base64: &'static str,
     hidden: &'static str,
     decoded: &'static str,
+    type_name: &'static str,
+    fields: &'static str,
 }
+
+const KEY_WINDOW: &str = "key_window";
 
 const KEY: JsonKeys = JsonKeys {
     text: "key",
     base64: "key_base64",
     hidden: "key_hidden",
     decoded: "key_decoded",
+    type_name: "key_type",
+    fields: "key_fields",
 };
 
 const PAYLOAD: JsonKeys = JsonKeys {
@@ -205,6 +235,8 @@ const PAYLOAD: JsonKeys = JsonKeys {
     base64: "payload_base64",
     hidden: "payload_hidden",
     decoded: "payload_decoded",
+    type_name: "payload_type",
+    fields: "payload_fields",
 };
 
 impl JsonKeys {

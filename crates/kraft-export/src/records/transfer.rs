@@ -17,6 +17,7 @@ use kraft_state::State;
 use kraft_state::facts::produce::expects_response;
 use kraft_state::facts::{Acknowledgment, PartitionEntry, PartitionKey, read_partitions};
 
+use super::datum::DiscardBudget;
 use super::record::RecordDirection;
 use crate::topic_filter::TopicFilter;
 
@@ -67,6 +68,8 @@ pub struct Transfer {
     pub(super) skipped_ids: Vec<Name>,
     /// The work that remains for all partitions.
     pub(super) budget: WorkBudget,
+    /// The work that remains for keys and values that fail to be decoded.
+    pub(super) discard_budget: DiscardBudget,
     /// Whether records are missing because of a limit.
     pub(super) is_limited: bool,
 }
@@ -162,6 +165,7 @@ impl RecordMessage<'_> {
             partitions: Vec::new(),
             skipped_ids: Vec::new(),
             budget: WorkBudget::of_message(self.pdu.captured.len()),
+            discard_budget: DiscardBudget::of_message(self.pdu.captured.len()),
             is_limited: false,
         };
         let entries = read_partitions(self.body);

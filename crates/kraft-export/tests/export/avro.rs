@@ -2,7 +2,6 @@
 
 use kraft_capture::Reader;
 use kraft_export::Record;
-use kraft_report::NotReadReason;
 use kraft_testing::avro::prefixed;
 use kraft_testing::batches::{batch, record};
 use kraft_testing::capture_writer::{CaptureWriter, End};
@@ -13,17 +12,11 @@ const CAPTURE: &str = "captures/records/avro.pcap";
 const SCHEMAS: &str = "captures/records/avro.schemas";
 
 #[test]
-fn the_library_reports_a_missing_schema_folder_once_for_all_schemas() {
+fn the_library_fails_at_once_for_a_missing_schema_folder() {
     let reader = Reader::new().file(in_repository(CAPTURE)).schemas("no-such-folder");
-    let mut records = reader.allow_incomplete().records().expect("the capture is readable");
-    assert_eq!(records.by_ref().count(), 28);
-    let not_read = records.not_read();
-    let [entry] = &not_read[..] else { panic!("{not_read:?}") };
-    assert_eq!((entry.reason, entry.count), (NotReadReason::Undecoded, 32));
-    assert_eq!(
-        entry.remedy,
-        "The schema folder no-such-folder does not exist. Correct the preference kraft.schemas, or --schemas"
-    );
+    let error = reader.allow_incomplete().records().err().map(|error| error.to_string());
+    let expected = "no-such-folder does not exist. Check the path, or download the schemas again";
+    assert_eq!(error.as_deref(), Some(expected));
 }
 
 #[test]

@@ -93,12 +93,12 @@ impl<'a> ByteReader<'a> {
 
     /// The remaining bytes that were captured.
     #[inline]
-    pub(crate) fn rest(&self) -> &'a [u8] {
+    pub fn rest(&self) -> &'a [u8] {
         self.rest
     }
 
     /// All captured bytes, which offsets refer to.
-    pub(crate) fn captured(&self) -> &'a [u8] {
+    pub fn captured(&self) -> &'a [u8] {
         self.captured
     }
 
@@ -245,7 +245,7 @@ impl<'a> ByteReader<'a> {
     /// # Errors
     /// [`StopReason`] if it is incomplete or too long.
     #[inline(always)]
-    pub(crate) fn varlong(&mut self) -> Result<i64, StopReason> {
+    pub fn varlong(&mut self) -> Result<i64, StopReason> {
         match self.short_varint() {
             Some(zigzag) => Ok(i64::from(zigzag_decode(zigzag))),
             None => self.long_varlong(),

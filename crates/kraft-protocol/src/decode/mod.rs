@@ -5,7 +5,6 @@ pub mod connect;
 mod context;
 mod coordinator;
 pub mod crc;
-pub mod datum;
 mod echoed_secrets;
 mod find_coordinator;
 mod json;

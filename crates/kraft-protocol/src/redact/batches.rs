@@ -9,6 +9,7 @@ use crate::bytes::{DecompressedBatches, WorkBudget};
 use crate::decode::compression::MAX_BATCH_SIZE;
 use crate::decode::records::layout::{ATTRIBUTES_AT, CRC_AT, LOG_OVERHEAD, MAGIC_AT, RECORDS_AT};
 use crate::decode::records::{BatchHeader, batch_size, has_wrong_checksum, take_legacy_message, take_record};
+use crate::decode::schema_registry::{CONFLUENT_HEADER_VERSION, is_schema_header};
 use crate::decode::{Codec, DecompressOutcome, crc, decompress};
 
 /// If the header of a batch without a valid checksum declares more records, it probably consists of other bytes.
@@ -209,13 +210,25 @@ fn clean_records(copy: &mut CleanCopy, is_control: bool, mut names: Option<&mut 
                 content.put(0, schema_prefix(content.source));
             }
         }
-        if let Some(names) = &mut names {
-            fields.visit_headers(|name, _| names.clean_text(&mut copy.part(copy.range_of(name)), TextKind::Name));
-        }
+        fields.visit_headers(|name, value| {
+            if is_schema_header(name) {
+                keep_schema_header(copy, name, value.unwrap_or_default());
+            } else if let Some(names) = &mut names {
+                names.clean_text(&mut copy.part(copy.range_of(name)), TextKind::Name);
+            }
+        });
     }
     // With its length, a record that is cut off stays one.
     let continued = copy.source[end..].iter().take(4).take_while(|byte| **byte >= 0x80);
     copy.keep(end..end + continued.count() + 1);
+}
+
+/// Keeps what shows that a header names a schema, but not which one.
+fn keep_schema_header(copy: &mut CleanCopy, name: &[u8], value: &[u8]) {
+    copy.keep(copy.range_of(name));
+    if value.first() == Some(&CONFLUENT_HEADER_VERSION) {
+        copy.put(copy.range_of(value).start, &[CONFLUENT_HEADER_VERSION]);
+    }
 }
 
 /// Keeps all bytes other than the `contents`, which are slices of the source in ascending order.

@@ -47,14 +47,23 @@ pub const MARK_FIELDS: [&str; 5] = [
     "kraft.expert.warning",
 ];
 /// The fields that interpret the bytes of a record's key, value or header.
-pub const PAYLOAD_FIELDS: [FilterId; 5] = [
+pub const PAYLOAD_FIELDS: [FilterId; 7] = [
     RECORD_KEY_TEXT,
     RECORD_VALUE_TEXT,
     RECORD_HEADER_VALUE_TEXT,
     RECORD_KEY_SCHEMA_ID,
     RECORD_VALUE_SCHEMA_ID,
+    RECORD_KEY_SCHEMA_UUID,
+    RECORD_VALUE_SCHEMA_UUID,
 ];
 /// The fields of keys and values that were decoded with a schema.
-pub const DATUM_FIELDS: [FilterId; 4] = [AVRO, AVRO_FIELD, PROTOBUF, PROTOBUF_FIELD];
+pub const DATUM_FIELDS: [FilterId; 6] = [
+    AVRO,
+    AVRO_FIELD,
+    PROTOBUF,
+    PROTOBUF_FIELD,
+    RECORD_KEY_WINDOW_START,
+    RECORD_KEY_WINDOW_END,
+];
 /// The prefix of the filter names of all findings and faults.
 pub const EXPERT: &str = "kraft.expert.";

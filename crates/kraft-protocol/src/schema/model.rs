@@ -208,7 +208,7 @@ impl FieldSpec {
 }
 
 /// Identifies one of the [`FILTERS`](super::FILTERS).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FilterId(pub(super) u16);
 
 /// A display filter field. All message fields with the same name and type share one.

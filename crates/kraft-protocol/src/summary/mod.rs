@@ -187,7 +187,7 @@ fn write_acl_operations(bits: i64, out: &mut String) {
 }
 
 /// Writes milliseconds since the Unix epoch as a date in parentheses. Writes nothing if they are negative or too large.
-fn write_time(ms: i64, out: &mut String) {
+pub fn write_time(ms: i64, out: &mut String) {
     if ms < 0 {
         return;
     }

@@ -2,13 +2,14 @@
 
 use std::fmt::Write;
 
+use smallvec::SmallVec;
+
 use super::batches::{EntryContent, batch_offsets, write_offsets};
 use super::phrases::{self, write_short};
 use super::{coordinator, metadata_records};
 use crate::bytes::{FieldId, FieldValue, FoundValue, StructView, TapeEvent};
-use crate::decode::datum::JsonStart;
 use crate::decode::records::{BASE_OFFSET, CONTROL_TYPE, METADATA_TYPE};
-use crate::decode::schema_registry::{PREFIX_LEN, json_payload, schema_id};
+use crate::decode::schema_registry::{Framing, SchemaHeaders, SchemaId, find_schema, json_payload, schema_id};
 use crate::schema::values::{self, enum_name};
 use crate::schema::{self, CoordinatorTopic, MessageSpec};
 use crate::util::NameTable;
@@ -27,6 +28,9 @@ const MAX_TEXT_LENGTH: usize = 100;
 pub fn write_item(id: FieldId, view: &StructView, is_produced: bool, names: &NameTable, out: &mut String) -> bool {
     write_decoded_item(id, view, is_produced, names, &mut |_, _| None, out)
 }
+
+/// The first bytes of the JSON of a key or value, which are more than a label shows.
+pub type JsonStart = SmallVec<[u8; 128]>;
 
 /// Decodes the bytes of a value, or of a key if the flag is set. Returns `None` if there is no schema that fits.
 pub type PayloadDecoder<'a> = &'a mut dyn FnMut(&[u8], bool) -> Option<JsonStart>;
@@ -284,7 +288,7 @@ fn write_key_and_value(key: Option<FoundValue>, value: Option<FoundValue>, decod
             out.push_str(if text.len() < bytes.len() { "...\"" } else { "\"" });
         } else {
             let _ = write!(out, ", key of {} bytes", key.size());
-            if let Some(id) = schema_id(bytes) {
+            if let Some((id, _)) = split_clear_prefix(bytes) {
                 let _ = write!(out, " with schema {id}");
             }
         }
@@ -307,13 +311,27 @@ fn write_key_and_value(key: Option<FoundValue>, value: Option<FoundValue>, decod
 /// Writes `: hello`, or `, schema 3: \x02abc`. Writes nothing without bytes.
 fn write_value_start(value: &[u8], out: &mut String) {
     let mut content = json_payload(value);
-    if let Some(id) = schema_id(content) {
+    if let Some((id, data)) = split_clear_prefix(content) {
         let _ = write!(out, ", schema {id}");
-        content = &content[PREFIX_LEN as usize..];
+        content = data;
     }
     if !content.is_empty() {
         out.push_str(": ");
         write_start(content, out);
+    }
+}
+
+/// The schema id at the start of a key or value, and the bytes after it. Returns `None` if it may be something else.
+fn split_clear_prefix(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
+    let framed = find_schema(bytes, &SchemaHeaders::none(false))?;
+    let is_clear = match framed.framing {
+        Framing::Prefix => schema_id(bytes).is_some(),
+        _ => framed.is_clear,
+    };
+    if is_clear {
+        Some((framed.id?, framed.data))
+    } else {
+        None
     }
 }
 

@@ -260,7 +260,7 @@ fn apply_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State
 
         let at = written_at(batch.max_timestamp().unwrap_or(-1), facts, state);
         let mut changes = Vec::new();
-        batch.visit_values(None, |_, value| {
+        batch.visit_values(None, |_, value, _| {
             if let Some(record) = decode_record(value, is_wanted, &mut tape) {
                 match record.cast::<PartitionChangeRecord>() {
                     Some(change) => apply_partition_change(change, is_live, is_during_shutdown, report, at, state),

@@ -108,7 +108,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s h -l he
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s t -l topic -d 'Print only the records of this topic, given by name or by id; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l direction -d 'Print only the records that are produced, or only those that are fetched' -r -f -a "produce\t'From producers to brokers'
 fetch\t'From brokers to consumers'"
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schemas -d 'Decode Avro and Protobuf with the schemas in this folder' -r -f -a "(__fish_complete_directories)"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schemas -d 'Decode keys and values with the schemas in this file or folder' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l client -d 'Limit the output to this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F

@@ -38,8 +38,8 @@ pub use self::fields::{
     DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET_DELTA, RECORD, RECORD_BATCH, RECORD_HEADER_VALUE, RECORD_KEY,
     RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_ENTRY, SET_KEY, SET_VALUE,
 };
-pub(crate) use self::header::take_record;
 pub use self::header::{BatchHeader, CompressedBatch, batch_checksums, batch_headers, has_wrong_checksum};
+pub(crate) use self::header::{RecordFields, take_record};
 pub use self::layout::{batch_size, may_start_batch};
 pub(super) use self::offsets::RecordOffsets;
 pub(crate) use self::tally::OffsetRange;

@@ -1,6 +1,7 @@
 //! The progress of one consumer in one partition.
 
-use kraft_protocol::decode::{Codec, records, schema_registry};
+use kraft_protocol::decode::schema_registry::{Framing, find_schema, schema_id};
+use kraft_protocol::decode::{Codec, records};
 use kraft_protocol::util::{ConnectionId, Name, PduId, PduRef, TimeDelta, Timestamp};
 
 use super::lag_trend::{LagSample, LagTrend};
@@ -248,7 +249,7 @@ impl ConsumedPartition {
         }
     }
 
-    /// Looks for values with and without the Schema Registry prefix.
+    /// Looks for values with the Schema Registry prefix, and for values that name no schema in any way.
     ///
     /// Most topics have no schemas, so their records are only inspected when the consumer starts. Batches are also only
     /// decompressed then.
@@ -264,12 +265,13 @@ impl ConsumedPartition {
         for (index, batch) in records::batch_headers(fetched.batches).enumerate() {
             let may_decompress = is_start && index < MAX_DECOMPRESSED_BATCHES;
             let decompression_buffer = if may_decompress { Some(&mut buffer) } else { None };
-            batch.visit_values(decompression_buffer, |offset, value| {
-                if !self.has_schemas {
-                    self.has_schemas = schema_registry::schema_id(value).is_some();
-                }
-                if offset >= fetched.fetch_offset && schema_registry::split_prefix(value).is_none() {
-                    first_without_schema.get_or_insert(offset);
+            batch.visit_values(decompression_buffer, |offset, value, record| {
+                match find_schema(value, &record.schema_headers(false)).map(|framed| framed.framing) {
+                    Some(Framing::Prefix) => self.has_schemas |= schema_id(value).is_some(),
+                    None if offset >= fetched.fetch_offset => {
+                        first_without_schema.get_or_insert(offset);
+                    }
+                    _ => {}
                 }
                 // Continue until values of both kinds have been seen.
                 !self.has_schemas || first_without_schema.is_none()

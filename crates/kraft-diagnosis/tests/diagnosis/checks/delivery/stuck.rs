@@ -5,6 +5,7 @@ use std::time::Duration;
 use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use kraft_testing::batches::{batch, control_batch, record};
 use kraft_testing::consumer::Consumer;
+use kraft_testing::payloads::{Sample, framed_orders};
 use kraft_testing::recordings::{only_alarm, relocated, report_of_frames, rules};
 use kraft_testing::reports::report;
 use kraft_testing::scenario::{HOST_1, Scenario};
@@ -62,26 +63,41 @@ fn consumers_that_start_at_the_same_offset_again_and_again_are_stuck() {
     );
 }
 
+/// A consumer that restarts again and again at a batch with these two records.
+fn stuck_at(records: [&Sample; 2]) -> Scenario {
+    let mut scenario = Scenario::new();
+    let now = scenario.time_ms();
+    produce_records(
+        &mut scenario,
+        Produce {
+            timestamp_ms: now,
+            offset: 5,
+            ..Produce::default()
+        },
+    );
+    let batches = batch(5, 0, &[records[0].record(0), records[1].record(1)]);
+    Consumer::join(&mut scenario, 1).repeat(3, 3, |consumer, _| {
+        consumer
+            .reconnect()
+            .fetch_committed_offset(Some(5))
+            .fetch(5, batches.clone(), 7)
+    });
+    scenario
+}
+
+#[test]
+fn a_record_that_names_its_schema_in_another_way_lacks_no_prefix() {
+    let orders = framed_orders();
+    for (name, order) in &orders {
+        let report = report(&stuck_at([order, &orders[0].1]));
+        assert!(!report.problems[0].headline().text.contains("Schema"), "{name}");
+    }
+}
+
 #[test]
 fn the_record_without_a_schema_and_its_producer_are_named() {
     let text = |values: [&[u8]; 2]| {
-        let mut scenario = Scenario::new();
-        let now = scenario.time_ms();
-        produce_records(
-            &mut scenario,
-            Produce {
-                timestamp_ms: now,
-                offset: 5,
-                ..Produce::default()
-            },
-        );
-        let batches = batch(5, 0, &[record(0, values[0]), record(1, values[1])]);
-        Consumer::join(&mut scenario, 1).repeat(3, 3, |consumer, _| {
-            consumer
-                .reconnect()
-                .fetch_committed_offset(Some(5))
-                .fetch(5, batches.clone(), 7)
-        });
+        let scenario = stuck_at(values.map(Sample::of).each_ref());
         report(&scenario).problems[0].headline().text.clone()
     };
     let avro = b"\0\0\0\0\x01\x12green tea";

@@ -1,0 +1,90 @@
+//! Reads the file that the user has named, or the files in a folder and below it.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::Path;
+
+use walkdir::{DirEntry, WalkDir};
+
+use super::index::Sources;
+use crate::problem::SchemaFormat;
+
+/// The maximum size of a file in bytes. A registry with 100,000 versions of schemas has a response of about 300 MB.
+const MAX_FILE_SIZE: u64 = 1 << 30;
+/// The maximum number of files and folders that are looked at, in case the folder is a home directory.
+const MAX_ENTRIES: usize = 500_000;
+
+/// Reads the schemas at a path. The error is a clause that says why there are none.
+pub(crate) fn read_schemas(path: &Path) -> Result<Sources, String> {
+    let describe = |error: io::Error| match error.kind() {
+        io::ErrorKind::NotFound => "does not exist".to_owned(),
+        _ => format!("cannot be read ({error})"),
+    };
+    let mut sources = Sources::default();
+    if path.is_dir() {
+        fs::read_dir(path).map_err(describe)?;
+        add_folder(path, &mut sources);
+    } else {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        sources.add_only_file(&name, &read_text(path).map_err(describe)?)?;
+    }
+    Ok(sources)
+}
+
+fn add_folder(folder: &Path, sources: &mut Sources) {
+    // Hidden files are those of Git, of editors, and of macOS in archives.
+    let is_visible = |entry: &DirEntry| !entry.file_name().as_encoded_bytes().starts_with(b".");
+    // The order makes the results the same on all machines, and lets the limit hit subfolders first.
+    let walk = WalkDir::new(folder).min_depth(1).follow_links(true);
+    let walk = walk.sort_by_key(|entry| (entry.file_type().is_dir(), entry.file_name().to_owned()));
+    let relative = |path: &Path| {
+        path.strip_prefix(folder)
+            .unwrap_or(path)
+            .to_string_lossy()
+            .replace('\\', "/")
+    };
+    for (count, entry) in walk.into_iter().filter_entry(is_visible).enumerate() {
+        if count == MAX_ENTRIES {
+            return sources.note_unread(format!("Only the first {MAX_ENTRIES} files of the folder were read"));
+        }
+        match entry {
+            Ok(entry) => add_entry(&relative(entry.path()), &entry, sources),
+            Err(error) => {
+                if let (Some(path), Some(cause)) = (error.path(), error.io_error()) {
+                    sources.note_unread(format!("{} cannot be read ({cause})", relative(path)));
+                }
+            }
+        }
+    }
+}
+
+fn add_entry(path: &str, entry: &DirEntry, sources: &mut Sources) {
+    if SchemaFormat::of_file(path).is_none() {
+        return;
+    }
+    // Opening a named pipe would block.
+    let text = if entry.file_type().is_file() {
+        read_text(entry.path())
+    } else {
+        Err(io::Error::other("not a regular file"))
+    };
+    match text {
+        Ok(text) => sources.add_file(path, Ok(&text)),
+        Err(error) => sources.add_file(path, Err(format!("it cannot be read ({error})"))),
+    }
+}
+
+fn read_text(path: &Path) -> io::Result<String> {
+    let too_large = || io::Error::other(format!("larger than {} GiB", MAX_FILE_SIZE >> 30));
+    let file = File::open(path)?;
+    let size = file.metadata()?.len();
+    if size > MAX_FILE_SIZE {
+        return Err(too_large());
+    }
+    // A pipe has no size.
+    let mut bytes = Vec::with_capacity(size as usize);
+    if file.take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_SIZE {
+        return Err(too_large());
+    }
+    Ok(encoding_rs::UTF_8.decode(&bytes).0.into_owned())
+}
