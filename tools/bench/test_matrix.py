@@ -7,6 +7,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from matrix.framings import FRAMINGS
 from matrix.loads import COMPRESSED, LOADS, Loads, key_log_of
 from matrix.records import VALUE_KINDS
 from matrix.rows import ROWS
@@ -16,7 +17,7 @@ SCHEMAS = Path(__file__).with_name("schemas")
 SCALE = 0.001
 # The records of each crafted load at this scale.
 RECORDS = {
-    **dict.fromkeys([*VALUE_KINDS, *COMPRESSED, "tls"], 400),
+    **dict.fromkeys([*VALUE_KINDS, *COMPRESSED, *FRAMINGS, "avro-ids", "protobuf-ids", "tls"], 400),
     **dict.fromkeys(["small", "few-json", "few-avro", "few-protobuf", "few-binary", "huge"], 200),
     **dict.fromkeys(["gzip-singles", "zstd-singles"], 200),
     "large-value": 2,
@@ -71,9 +72,16 @@ class TheLoads(InFolder):
 
         expected = [json.loads(record["payload"])["customer"] for record in records_of(self.loads.path("json"))]
         self.assertIn("Köln", [customer["city"] for customer in expected])
-        for name in ["json-schema", "avro", "protobuf"]:
+        for name in ["json-schema", "avro", "protobuf", *FRAMINGS.keys() - {"container"}]:
             with self.subTest(name):
                 self.assertEqual(customers(name), expected)
+        containers = records_of(self.loads.path("container"))
+        self.assertEqual([record["payload_decoded"][0]["customer"] for record in containers], expected)
+
+    def test_the_registry_has_a_schema_for_each_record(self):
+        for name in ["avro-ids", "protobuf-ids"]:
+            lines = kraftshark("records", "--schemas", self.loads.path("registry"), self.loads.path(name)).splitlines()
+            self.assertEqual(len({json.loads(line)["payload_type"] for line in lines}), RECORDS[name] // 2)
 
     def test_the_seed_decides_the_content(self):
         def content(folder, seed):

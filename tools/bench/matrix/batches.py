@@ -27,13 +27,14 @@ def varint_sized(data: bytes) -> bytes:
 
 
 def encode_record(index: int, record: Record) -> bytes:
+    headers = [(b"trace", record.trace_id), *([record.header] if record.header else [])]
     fields = struct(
         attributes=int8(0),
         timestamp_delta=varint(index // RECORDS_PER_MILLISECOND),
         offset_delta=varint(index),
         key=varint_sized(record.key),
         value=varint_sized(record.value),
-        headers=varint(1) + varint_sized(b"trace") + varint_sized(record.trace_id),
+        headers=varint(len(headers)) + b"".join(varint_sized(name) + varint_sized(value) for name, value in headers),
     )
     return varint_sized(fields)
 

@@ -32,8 +32,10 @@ class Context:
     cleanup: ExitStack
 
     def expand(self, arguments: str) -> list[str]:
-        """Splits the arguments like a shell, and fills in {load}, {keys}, {schemas} and {out}."""
+        """Splits the arguments like a shell, and fills in {load}, {keys}, {schemas}, {registry} and {out}."""
         paths = {"load": self.load, "keys": key_log_of(self.load), "schemas": SCHEMAS, "out": self.out}
+        if "{registry}" in arguments:
+            paths["registry"] = self.loads.path("registry")
         return [word.format_map(paths) for word in shlex.split(arguments)]
 
 

@@ -13,7 +13,8 @@ from . import PACKAGE, ROOT, wire
 from .batches import Log
 from .capture import BROKER, Capture
 from .compression import Codec, compress, decompress_zstd
-from .records import DISTINCT, VALUE_KINDS, distinct_records, large_record
+from .framings import FRAMINGS, framed_records, records_with_many_ids, registry_list
+from .records import DISTINCT, VALUE_KINDS, Record, distinct_records, large_record
 from .repeat import write_repeated
 from .system import count_frames, output_of
 from .tls import Tls
@@ -25,7 +26,7 @@ BATCH_SIZE = 100
 # kafka-dump-log takes the first offset from the name of the file.
 LOG_SEGMENT = "00000000000000000000.log"
 # A load is made again if it is older than one of these modules.
-GENERATORS = "batches capture compression loads pcap protobuf_order records repeat tcp tls wire".split()
+GENERATORS = "batches capture compression framings loads pcap protobuf_order records repeat tcp tls wire".split()
 
 
 @dataclass(frozen=True)
@@ -95,6 +96,17 @@ def shop(kind: str, codec: Codec = Codec.NONE, count: int = MANY, batch_size: in
         write_shop(path, loads.log(kind, codec, batch_size), loads.record_count(count))
 
     return write
+
+
+def shop_with(records: Callable[[str, int], list[Record]], name: str) -> Writer:
+    def write(loads: Loads, path: Path) -> None:
+        write_shop(path, Log(records(name, loads.seed), Codec.NONE, BATCH_SIZE), loads.record_count(MANY))
+
+    return write
+
+
+def registry(_: Loads, path: Path) -> None:
+    path.write_text(registry_list())
 
 
 def large_value(loads: Loads, path: Path) -> None:
@@ -186,6 +198,8 @@ LOADS: dict[str, Writer] = {
     **{kind: shop(kind) for kind in VALUE_KINDS},
     **{f"few-{kind}": shop(kind, count=FEW) for kind in ["json", "avro", "protobuf", "binary"]},
     **{name: shop("json", codec) for name, codec in COMPRESSED.items()},
+    **{name: shop_with(framed_records, name) for name in FRAMINGS},
+    **{f"{kind}-ids": shop_with(records_with_many_ids, kind) for kind in ["avro", "protobuf"]},
     "gzip-singles": shop("json", Codec.GZIP, count=40_000, batch_size=1),
     "zstd-singles": shop("json", Codec.ZSTD, count=40_000, batch_size=1),
     "large-value": large_value,
@@ -195,6 +209,7 @@ LOADS: dict[str, Writer] = {
     "huge": huge_fetch,
     # These are not captures.
     "request": bare_request,
+    "registry": registry,
     "avro-values": bare_values("avro"),
     "protobuf-values": bare_values("protobuf"),
     LOG_SEGMENT: log_segment,

@@ -57,6 +57,8 @@ class Record:
     key: bytes
     value: bytes
     trace_id: bytes
+    # The name and the value of a second header.
+    header: tuple[bytes, bytes] | None = None
 
 
 def random_customer(random: Random) -> Customer:

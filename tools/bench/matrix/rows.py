@@ -1,13 +1,15 @@
 """What is measured. For a new feature, add a row to one of these functions.
 
-In arguments, {load} is the input, {keys} its key log, {schemas} the schemas of the crafted records, and {out} a file or
-a folder to create. `kraftshark`, `tshark` and `built_in` add the input themselves."""
+In arguments, {load} is the input, {keys} its key log, {schemas} the schemas of the crafted records, {registry} a saved
+list of 10,000 schemas, and {out} a file or a folder to create. `kraftshark`, `tshark` and `built_in` add the input
+themselves."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from . import peers
 from .commands import Command, built_in, kraftshark, library, on_load, sharkd, tool, tshark
+from .framings import FRAMINGS
 from .loads import COMPRESSED
 from .user_project import library_in_tests
 
@@ -107,6 +109,25 @@ def records() -> Iterator[Row]:
     yield Row("protobuf", "records --schemas", RECORDS_WITH_SCHEMAS, protobuf | no_schemas)
 
 
+def schemas() -> Iterator[Row]:
+    """Each framing and a large registry, against the same orders behind a prefix with one schema."""
+    with_prefix = {"prefix": on_load("avro", RECORDS_WITH_SCHEMAS)}
+    for load in FRAMINGS:
+        yield Row(load, "records --schemas", RECORDS_WITH_SCHEMAS, with_prefix)
+
+    with_registry = kraftshark("records --schemas {registry}")
+    yield Row("few-avro", "records with 10,000 schemas", with_registry, {"one schema": RECORDS_WITH_SCHEMAS})
+    for kind in ["avro", "protobuf"]:
+        one_schema = {"one schema": on_load(kind, RECORDS_WITH_SCHEMAS)}
+        yield Row(f"{kind}-ids", "records with 10,000 schemas", with_registry, one_schema)
+
+    search = """-Y 'kraft.avro.field == "customer.email=hugo77@example.org"'"""
+    one_schema = {"prefix and one schema": on_load("avro", tshark("-o kraft.schemas:{schemas} " + search))}
+    yield Row("avro-ids", "tshark with 10,000 schemas", tshark("-o kraft.schemas:{registry} " + search), one_schema)
+    for load in ["confluent-header", "glue-zlib"]:
+        yield Row(load, "tshark -Y kraft.avro.field", tshark("-o kraft.schemas:{schemas} " + search), one_schema)
+
+
 def batches() -> Iterator[Row]:
     for load in ["json", *COMPRESSED, "gzip-singles", "zstd-singles", "burst"]:
         yield command_row(load, "--check --verify", REPORT)
@@ -174,6 +195,7 @@ ROWS = [
     *tls(),
     *messages(),
     *records(),
+    *schemas(),
     *batches(),
     *rust_library(),
     *plugin_trees(),
