@@ -84,6 +84,7 @@ impl Sample {
             bytes: self.key.as_ref().unwrap_or(&self.value),
             of_topic: decoder.topic_schema(b"t", headers.is_key),
             headers,
+            value_limit: usize::MAX,
         })
     }
 

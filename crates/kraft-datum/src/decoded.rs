@@ -16,6 +16,8 @@ pub struct Payload<'a> {
     pub headers: SchemaHeaders<'a>,
     /// The result of [`DatumDecoder::topic_schema`](crate::DatumDecoder::topic_schema) for its topic.
     pub of_topic: Option<TopicSchema>,
+    /// The number of values at which reading stops, if that is below [`max_values`](crate::max_values).
+    pub value_limit: usize,
 }
 
 /// What a key or value contains.

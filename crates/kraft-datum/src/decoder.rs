@@ -118,6 +118,7 @@ impl DatumDecoder {
     #[inline]
     pub fn decode<'a>(&'a mut self, payload: &Payload<'a>) -> DecodedPayload<'a> {
         self.reader.values_read = 0;
+        self.reader.value_limit = payload.value_limit;
         match find_schema(payload.bytes, &payload.headers) {
             None if payload.of_topic.is_none() => DecodedPayload::default(),
             framed => self.decode_with_window(payload, framed),
@@ -300,7 +301,7 @@ impl DatumDecoder {
     }
 
     fn read_container(&mut self, bytes: &[u8]) -> Result<Reading, DatumCause> {
-        self.inflater.restart(bytes.len());
+        self.restart_inflater(bytes);
         let file = self.containers.read_file(bytes, &mut self.inflater);
         self.reader.values_read += (bytes.len() + self.inflater.output.len()) / BYTES_PER_VALUE;
         let file = file?;
@@ -314,10 +315,15 @@ impl DatumDecoder {
     }
 
     fn inflate(&mut self, framed: &Framed) -> Result<(), DatumCause> {
-        self.inflater.restart(framed.data.len());
+        self.restart_inflater(framed.data);
         let result = self.inflater.append(Compression::Zlib, framed.data);
         self.reader.values_read += self.inflater.output.len() / BYTES_PER_VALUE;
         result
+    }
+
+    fn restart_inflater(&mut self, input: &[u8]) {
+        let max_len = self.reader.value_limit.saturating_mul(BYTES_PER_VALUE);
+        self.inflater.restart(input.len(), max_len);
     }
 
     fn usable_schema(&mut self, source: SourceId, rival: Option<SourceId>) -> Result<Schema, DatumCause> {

@@ -31,11 +31,11 @@ pub(crate) struct Inflater {
 }
 
 impl Inflater {
-    /// Starts a key or value of `length` bytes.
-    pub(crate) fn restart(&mut self, length: usize) {
+    /// Starts a key or value of `length` bytes, which may expand to at most `max_len`.
+    pub(crate) fn restart(&mut self, length: usize, max_len: usize) {
         self.output.clear();
         self.budget = WorkBudget::of_message(length);
-        self.budget.bytes = self.budget.bytes.min(MAX_SIZE);
+        self.budget.bytes = self.budget.bytes.min(max_len).min(MAX_SIZE);
     }
 
     /// Decompresses `input`, and appends the result to the output.

@@ -6,7 +6,7 @@ use serde::de::IgnoredAny;
 use crate::avro::reader::AvroRoot;
 use crate::avro::versions::VersionSearch;
 use crate::catalog::{Catalog, Schema};
-use crate::model::tape::DatumEvent;
+use crate::model::tape::{DatumEvent, max_values};
 use crate::model::types::{DatumType, DatumTypeId, TypeTable};
 use crate::problem::{DatumCause, DatumDefect};
 use crate::protobuf::guess::likely_message;
@@ -63,6 +63,8 @@ pub(crate) struct DatumReader {
     pub(crate) tape: Vec<DatumEvent>,
     /// A running count of the values that were read, including those that were discarded.
     pub(crate) values_read: usize,
+    /// The number of values at which reading stops, however many bytes there are.
+    pub(crate) value_limit: usize,
     versions: VersionSearch,
     wire_fields: Vec<WireField>,
 }
@@ -100,6 +102,10 @@ impl DatumReader {
         }
     }
 
+    fn max_values(&self, bytes: &[u8]) -> usize {
+        max_values(bytes.len()).min(self.value_limit)
+    }
+
     /// Reads Avro, and searches all files if it needs a name that its schema does not define.
     fn read_avro_with_names(
         &mut self,
@@ -120,7 +126,8 @@ impl DatumReader {
     }
 
     pub(crate) fn read_avro(&mut self, table: &TypeTable, root: AvroRoot, data: &[u8]) -> Result<(), DatumCause> {
-        let result = self.versions.read(table, root, data, &mut self.tape);
+        let max_values = self.max_values(data);
+        let result = self.versions.read(table, root, data, max_values, &mut self.tape);
         self.values_read += self.versions.values_read;
         result
     }
@@ -134,10 +141,12 @@ impl DatumReader {
         bytes: &[u8],
     ) -> Result<(), DatumCause> {
         loop {
+            let max_values = self.max_values(bytes);
             let mut reader = ProtobufReader::new(
                 &catalog.protobuf,
                 Some(file),
                 bytes,
+                max_values,
                 &mut self.wire_fields,
                 &mut self.tape,
             );
@@ -152,7 +161,15 @@ impl DatumReader {
     /// Reads the uncompressed `data` of a key or value by its field numbers. Returns `None` if it does not look like Protobuf.
     pub(crate) fn read_field_numbers(&mut self, catalog: &Catalog, framed: &Framed, data: &[u8]) -> Option<Reading> {
         let bytes = likely_message(framed, data)?;
-        let mut reader = ProtobufReader::new(&catalog.protobuf, None, bytes, &mut self.wire_fields, &mut self.tape);
+        let max_values = self.max_values(bytes);
+        let mut reader = ProtobufReader::new(
+            &catalog.protobuf,
+            None,
+            bytes,
+            max_values,
+            &mut self.wire_fields,
+            &mut self.tape,
+        );
         let result = reader.read(MessageId::UNKNOWN);
         self.values_read += reader.values_read();
         result.ok().map(|_| Reading::of(ReadAs::FieldNumbers, bytes))

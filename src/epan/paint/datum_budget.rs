@@ -25,7 +25,7 @@ const BYTES_PER_ITEM: usize = 256;
 
 /// What one message may still cost.
 pub(super) struct DatumBudget {
-    values_left: usize,
+    pub(super) values_left: usize,
     items: usize,
     max_items_with_repeats: usize,
     max_items: usize,

@@ -169,6 +169,10 @@ impl<'p> Painter<'p> {
             bytes,
             headers,
             of_topic,
+            value_limit: self
+                .datum_budget
+                .as_ref()
+                .map_or(usize::MAX, |budget| budget.values_left),
         })
     }
 

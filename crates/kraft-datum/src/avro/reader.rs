@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::model::tape::{DatumContent, DatumEvent, DatumSlot, MAX_DEPTH, bytes_in, max_values};
+use crate::model::tape::{DatumContent, DatumEvent, DatumSlot, MAX_DEPTH, bytes_in};
 use crate::model::types::{DatumType, DatumTypeId, RecordMember, TypeTable};
 use crate::problem::{DatumCause, DatumDefect};
 use kraft_protocol::bytes::{ByteRange, ByteReader};
@@ -40,6 +40,7 @@ pub(super) fn read_datum(
     table: &TypeTable,
     root: AvroRoot,
     bytes: &[u8],
+    max_values: usize,
     choices: &mut Vec<VersionChoice>,
     tape: &mut Vec<DatumEvent>,
 ) -> Result<(), DatumCause> {
@@ -47,7 +48,7 @@ pub(super) fn read_datum(
     let mut reader = AvroReader {
         table,
         input: ByteReader::from_slice(bytes),
-        max_values: max_values(bytes.len()),
+        max_values,
         choices,
         tape,
     };

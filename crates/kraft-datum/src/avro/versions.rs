@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::reader::{AvroRoot, VersionChoice, read_datum};
-use crate::model::tape::{DatumEvent, MAX_EFFORT, max_values};
+use crate::model::tape::{DatumEvent, MAX_EFFORT};
 use crate::model::types::{DatumFormat, TypeTable};
 use crate::model::value::Datum;
 use crate::problem::DatumCause;
@@ -31,10 +31,11 @@ impl VersionSearch {
         table: &TypeTable,
         root: AvroRoot,
         data: &[u8],
+        max_values: usize,
         tape: &mut Vec<DatumEvent>,
     ) -> Result<(), DatumCause> {
         self.choices.clear();
-        let mut result = read_datum(table, root, data, &mut self.choices, tape);
+        let mut result = read_datum(table, root, data, max_values, &mut self.choices, tape);
         self.values_read = tape.len();
 
         // Only a mismatch rules a combination out.
@@ -46,10 +47,10 @@ impl VersionSearch {
         let mut readings = 1;
         while let Some(changed) = next_combination(&mut self.choices) {
             let ambiguous = || DatumCause::AmbiguousName(Arc::clone(&table.references[changed].full_name));
-            if readings == MAX_READINGS || self.values_read > MAX_EFFORT * max_values(data.len()) {
+            if readings == MAX_READINGS || self.values_read > MAX_EFFORT * max_values {
                 return Err(ambiguous());
             }
-            let other = read_datum(table, root, data, &mut self.choices, &mut self.other_tape);
+            let other = read_datum(table, root, data, max_values, &mut self.choices, &mut self.other_tape);
             self.values_read += self.other_tape.len();
             readings += 1;
 

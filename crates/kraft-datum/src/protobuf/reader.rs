@@ -63,6 +63,7 @@ impl<'a> ProtobufReader<'a> {
         types: &'a ProtobufTypes,
         file: Option<FileId>,
         bytes: &'a [u8],
+        max_values: usize,
         fields: &'a mut Vec<WireField>,
         tape: &'a mut Vec<DatumEvent>,
     ) -> Self {
@@ -75,7 +76,7 @@ impl<'a> ProtobufReader<'a> {
             tape,
             steps: 0,
             earlier_values: 0,
-            max_values: max_values(bytes.len()),
+            max_values,
             unknown: UnknownFields::NONE,
             has_unknown_any: false,
         }
@@ -207,7 +208,7 @@ impl<'a> ProtobufReader<'a> {
         }
 
         // Defaults take no bytes. They may use half of the budget, so that the fields that were sent still fit.
-        if self.values_read() + message.fields.len() <= self.max_values / 2 {
+        if self.values_read() + message.fields.len() <= max_values(self.bytes.len()) / 2 {
             self.steps += message.fields.len();
             for (index, field) in message.fields.iter().enumerate() {
                 if field.has_default && self.occurrences(own, field.number).is_empty() {

@@ -1,6 +1,7 @@
 //! Tests the ways in which a key or value names its schema.
 
-use kraft_datum::{Content, DatumDecoder, StreamsWindow};
+use kraft_datum::{Content, DatumDecoder, Payload, StreamsWindow};
+use kraft_protocol::decode::schema_registry::SchemaHeaders;
 use kraft_testing::avro::{bytes, long, prefixed, record};
 use kraft_testing::avro_generator::sample;
 use kraft_testing::fuzz;
@@ -189,6 +190,25 @@ fn a_container_has_the_records_of_all_its_blocks() {
     assert_problem(decode(&[], container("{", "null", &[])), "its JSON cannot be read");
     let nulls = container(r#""null""#, "null", &[(u32::MAX.into(), &[])]);
     assert_problem(decode(&[], nulls), "has too many values");
+}
+
+#[test]
+fn the_caller_can_lower_the_limits() {
+    let mut decoder = DatumDecoder::with_files(SCHEMA_FILES);
+    for (name, order) in framed_orders() {
+        let payload = Payload {
+            bytes: &order.value,
+            headers: SchemaHeaders::none(false),
+            of_topic: None,
+            value_limit: 1,
+        };
+        let has_content = decoder.decode(&payload).content.is_some();
+        assert_eq!(
+            has_content,
+            name.ends_with("JSON") && !name.contains("zlib") && order.headers.is_empty(),
+            "{name}"
+        );
+    }
 }
 
 #[test]
