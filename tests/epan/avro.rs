@@ -185,10 +185,13 @@ fn more_avro_fields_than_wireshark_accepts_end_in_a_note() {
     let records: Vec<Vec<u8>> = (0..6)
         .map(|delta| batches::record(delta, &prefixed(1, &datum)))
         .collect();
-    let batch = gzip_batch(&records);
-    let filter = "kraft.avro.field and kraft.expert.too_many_values and not _ws.malformed";
-    assert_eq!(
-        on_batches("avro-many", &schema, batch, &["-Y", filter]).lines().count(),
-        1
-    );
+    let matches = |name, batches, fields| {
+        let filter = format!("{fields} and kraft.expert.too_many_values and not _ws.malformed");
+        on_batches(name, &schema, batches, &["-Y", &filter]).lines().count()
+    };
+    // A message may have values in proportion to its size.
+    let padding = batch(0, 0, &[batches::record(0, &[b'x'; 20_000])]);
+    let padded = [gzip_batch(&records), padding].concat();
+    assert_eq!(matches("avro-many", padded, "kraft.avro.field"), 1);
+    assert_eq!(matches("avro-dense", gzip_batch(&records), "not kraft.avro.field"), 1);
 }
