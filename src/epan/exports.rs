@@ -9,7 +9,10 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use kraft_analysis::{Analysis, Dissection, Pdu};
-use kraft_export::{BaselineBuilder, BaselineOptions, MessageExport, RecordExport, RecordFilter, Transfer};
+use kraft_export::{
+    BaselineBuilder, BaselineOptions, MessageExport, RecordExport, RecordFilter, RecordOptions, TransactionLog,
+    Transfer,
+};
 use kraft_protocol::bytes::Tape;
 use kraft_report::{NotRead, ResetLoss, not_read};
 use kraft_state::State;
@@ -33,7 +36,7 @@ pub(super) struct Exports {
     baseline: Option<BaselineBuilder>,
     /// Whether an export has `topic=NAME`.
     pub(super) selects_topic_by_name: bool,
-    /// Whether tshark makes a second pass, which knows the names of all topic ids.
+    /// Whether tshark makes a second pass, which knows the names of all topic ids and the outcomes of transactions.
     pub(super) has_second_pass: bool,
 }
 
@@ -63,7 +66,11 @@ impl Exports {
 
         match listener {
             sys::KRAFT_RECORDS => {
-                let export = RecordExport::new(filter, schemas).map_err(|error| error.to_string())?;
+                let options = RecordOptions {
+                    schemas: schemas.map(Path::to_owned),
+                    ..RecordOptions::default()
+                };
+                let export = RecordExport::new(filter, &options).map_err(|error| error.to_string())?;
                 self.records = Some(RecordPrinter::new(export));
                 return Ok(());
             }
@@ -101,6 +108,9 @@ impl Exports {
         analysis: &Analysis,
     ) {
         if let Some(printer) = &mut self.records {
+            if is_first_pass && self.has_second_pass {
+                printer.transactions.on_pdu(dissection, pdu, tape, analysis.state());
+            }
             printer.on_pdu(dissection, pdu, tape, analysis);
         }
         let is_last_pass = !is_first_pass || !self.has_second_pass;
@@ -175,6 +185,8 @@ pub(super) struct RecordPrinter {
     export: RecordExport,
     /// The batches in the packet that is being dissected.
     transfers: Vec<Transfer>,
+    /// The transactions that the first of two passes has found.
+    transactions: TransactionLog,
     /// The error that has ended the output.
     failure: Option<io::Error>,
 }
@@ -184,6 +196,7 @@ impl RecordPrinter {
         RecordPrinter {
             export,
             transfers: Vec::new(),
+            transactions: TransactionLog::default(),
             failure: None,
         }
     }
@@ -204,8 +217,9 @@ impl RecordPrinter {
 
     /// Exports the batches of the current packet, which has this frame number.
     pub(super) fn on_filter_match(&mut self, frame: u32, analysis: &Analysis) {
-        for transfer in self.transfers.drain(..) {
+        for mut transfer in self.transfers.drain(..) {
             if transfer.frame == frame {
+                transfer.resolve_transaction(|write| self.transactions.outcome_of(write));
                 self.export.add(transfer, analysis.state());
             }
         }

@@ -12,7 +12,6 @@ use kraft_net::PduKind;
 use kraft_protocol::schema;
 use kraft_protocol::util::Direction;
 use kraft_report::not_read::describe_analysis_off;
-use kraft_state::CopyStatus;
 
 use super::demand::warn_in_tshark;
 use super::panics::catch_panic;
@@ -42,7 +41,14 @@ unsafe extern "C" fn kraft_count_message(packet: *const sys::kraft_pdu, out: *mu
         let dissection = plugin.dissection.as_ref()?;
         // epan's counters cannot be taken back, and nothing tells them that the capture ends. So a PDU that is only
         // suspected to be a copy counts, as it does for the filter `not kraft.copy`.
-        if plugin.analysis.state().connections.copies.status(dissection.id?) == CopyStatus::Copy {
+        if plugin
+            .analysis
+            .state()
+            .connections
+            .copies
+            .status(dissection.id?)
+            .is_copy()
+        {
             return None;
         }
         let (api_key, api_version) = dissection.api.unwrap_or_default();

@@ -1,7 +1,7 @@
 //! Tests `kraftshark records`.
 
 use std::fs;
-use std::io::Write;
+use std::io::{BufRead, BufReader, Write};
 
 use kraft::Reader;
 use kraft_testing::batches::{batch, record};
@@ -10,7 +10,7 @@ use kraft_testing::sessions::{Export, Session, TOPIC_ID, batch_of, parse_lines};
 use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
-use crate::harness::command::{read_line, run_with_input, start, wait_for};
+use crate::harness::command::{read_line, run_with_input, start, wait_for, with_timeout};
 
 const SHOP: &str = "captures/records/shop.pcap";
 
@@ -23,7 +23,15 @@ fn the_lines_are_those_that_the_clients_have_logged() {
     for mut expected in parse_lines(&truth) {
         let unchecked = expected.as_object_mut().and_then(|object| object.remove("unchecked"));
         // The clients have not logged these.
-        let mut ignored = vec!["frame", "client_address", "transactional_id"];
+        let mut ignored = vec![
+            "frame",
+            "time",
+            "client_address",
+            "transactional_id",
+            "transaction",
+            "key_size",
+            "payload_size",
+        ];
         match unchecked.as_ref().and_then(|keys| keys[0].as_str()) {
             Some("headers") => ignored.extend(["headers", "headers_base64"]),
             key => ignored.extend(key),
@@ -160,4 +168,72 @@ fn a_record_from_a_live_capture_is_printed_before_the_input_ends() {
     assert_eq!(parse_lines(&line)[0]["status"], "unacknowledged");
     drop(input);
     assert_eq!(wait_for(child).status, 0);
+}
+
+#[test]
+fn the_list_of_a_live_capture_does_not_wait_for_a_request_that_hangs() {
+    let mut session = Session::new();
+    session.produce(batch_of(0, "a"));
+    session.connection = session.capture.open(40_001, 9092);
+    session.fetch(0, batch_of(0, "b"));
+    let mut child = start(&["records", "--list", "-"]);
+    let mut input = child.stdin.take().expect("piped");
+    input.write_all(&session.capture.finish()).expect("the command reads");
+    let line = read_line(&mut child);
+    assert!(line.trim_end().ends_with("value b"), "{line}");
+    drop(input);
+    assert_eq!(wait_for(child).status, 0);
+}
+
+#[test]
+fn a_live_selection_by_name_warns_at_the_first_id_without_one() {
+    let mut session = Session::new();
+    session.fetch(0, batch_of(0, "a"));
+    session.fetch_topic(Uuid::from_u128(77), 0, batch_of(0, "b"));
+    let mut names = tempfile::NamedTempFile::new().expect("a file can be created");
+    writeln!(
+        names,
+        "Topic: other\tTopicId: MzMzMzMzMzMzMzMzMzMzMw\tPartitionCount: 1"
+    )
+    .expect("it can be written");
+    let names = names.path().to_string_lossy();
+
+    let mut child = start(&["records", "--topic", "orders", "--topic-names", &names, "-"]);
+    let mut input = child.stdin.take().expect("piped");
+    input.write_all(&session.capture.finish()).expect("the command reads");
+    let mut errors = BufReader::new(child.stderr.take().expect("piped"));
+    let (warning, errors) = with_timeout(child.id(), move || {
+        let mut line = String::new();
+        errors.read_line(&mut line).expect("it is text");
+        (line, errors)
+    });
+    assert!(
+        warning.contains("AAAAAAAAAAAAAAAAAAAATQ") && warning.contains("--topic-names FILE"),
+        "{warning}"
+    );
+    drop(input);
+    child.stderr = Some(errors.into_inner());
+    assert_eq!(wait_for(child).status, 3);
+}
+
+#[test]
+fn a_search_without_a_result_gets_advice() {
+    for (arguments, status, advice) in [
+        (&["--key", "42"][..], 0, "add --key-type or --schemas"),
+        (&["--key", "README.md"], 0, "write --keys"),
+        (&["--header", "trace=none"], 0, "No record matches"),
+        (&["--header", "trace"], 2, "equals sign"),
+        (&["--key-type", "long", "--key", "job-0"], 2, "is not a long"),
+        (&["--until", "1ms"], 0, "No record in the selected time"),
+        (&["--since", "30"], 2, "such as 90s"),
+        (
+            &["--since", "-1s", "--until", "-2s"],
+            2,
+            "The capture runs from 2026-12-26 13:05:",
+        ),
+    ] {
+        let outcome = wait_for(start(&[&["records", SHOP], arguments].concat()));
+        assert_eq!((outcome.status, &*outcome.stdout), (status, ""), "{arguments:?}");
+        assert!(outcome.stderr.contains(advice), "{}", outcome.stderr);
+    }
 }

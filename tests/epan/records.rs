@@ -1,5 +1,6 @@
 //! Tests `tshark -z kraft,records`, and its relatives `kraft,messages` and `kraft,baseline`.
 
+use std::fs;
 use std::path::Path;
 
 use kraft_testing::batches::{batch, record};
@@ -8,6 +9,7 @@ use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::produce;
 use kraft_testing::worst_cases::TrafficWriter;
 
+use crate::harness::command::run_with_input;
 use crate::harness::tshark::tshark;
 
 /// From `kraftshark capture`: a Java client produces 50 records, and consumes them.
@@ -27,7 +29,9 @@ fn tshark_prints_the_lines_of_the_command_in_one_pass_and_in_two() {
         let file = readable(capture);
         let expected = tshark().run_command(&["records", &file]);
         assert!(expected.lines().count() > 10, "{capture}");
-        for passes in ["-n", "-2"] {
+        // Neither a single pass nor a pipe knows how a transaction will end.
+        let of_pipe = run_with_input(&["records", "-"], &fs::read(&file).expect("it was copied")).stdout;
+        for (passes, expected) in [("-n", of_pipe), ("-2", expected)] {
             let printed = tshark().run(&[passes, "-q", "-r", &file, "-z", "kraft,records"]);
             assert!(printed == expected, "{capture} {passes}:\n{printed}");
         }

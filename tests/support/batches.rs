@@ -48,6 +48,16 @@ pub fn batch_at_time(time_ms: i64, base_offset: i64, attributes: i16, count: i32
     .concat()
 }
 
+/// Makes a batch part of a transaction of this producer.
+pub fn in_transaction(mut batch: Vec<u8>, producer_id: i64, epoch: i16) -> Vec<u8> {
+    batch[22] |= 1 << 4;
+    batch[43..51].copy_from_slice(&producer_id.to_be_bytes());
+    batch[51..53].copy_from_slice(&epoch.to_be_bytes());
+    let crc = crc32c::crc32c(&batch[21..]);
+    batch[17..21].copy_from_slice(&crc.to_be_bytes());
+    batch
+}
+
 /// A record without key and headers.
 pub fn record(offset_delta: i32, value: &[u8]) -> Vec<u8> {
     let body = [

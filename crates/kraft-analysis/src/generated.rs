@@ -14,9 +14,9 @@ use kraft_protocol::schema::{
 };
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{Direction, Name, NameKind, NameTable, truncate_name};
+use kraft_state::Timing;
 use kraft_state::facts::HIGH_WATERMARK;
 use kraft_state::pdu::{Dissection, Pdu};
-use kraft_state::{CopyStatus, Timing};
 use smallvec::SmallVec;
 use textwrap::{Options, WordSplitter};
 
@@ -259,7 +259,7 @@ impl<'a> AnnotatedPdu<'a> {
         }
         sink.offer(generated::COPY, Shown, || {
             let status = analysis.state.connections.copies.status(dissection.id?);
-            (status == CopyStatus::Copy).then_some(Present)
+            status.is_copy().then_some(Present)
         });
         sink.offer(link, Shown, || Some(Frame(dissection.counterpart?.frame)));
 

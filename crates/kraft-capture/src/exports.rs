@@ -1,11 +1,13 @@
 //! Connects the exports of messages and of the baseline to the reader of capture files.
 
 use std::io::Write;
+use std::ops::Range;
 
 use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_export::{BaselineBuilder, MessageExport};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::util::Timestamp;
 use kraft_report::NotRead;
 
 use super::dissect::PduObserver;
@@ -23,6 +25,11 @@ pub struct WrittenMessages {
 impl<W: Write> PduObserver for MessageExport<W> {
     fn shows_topics(&self, dissection: &Dissection, _: &Pdu, _: &Analysis) -> bool {
         self.is_selected(dissection)
+    }
+
+    fn select_time(&mut self, times: Range<Timestamp>) -> bool {
+        self.filter.times = Some(times);
+        true
     }
 
     fn wanted_records(&self) -> fn() -> RecordsWanted {

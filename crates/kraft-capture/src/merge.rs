@@ -68,6 +68,8 @@ pub(crate) struct DamagedFile {
     pub(crate) name: String,
     /// The number of packets that were read before the error.
     pub(crate) packets: u64,
+    /// The time of the last one, if there are any.
+    pub(crate) last_time: Option<Timestamp>,
     /// The error that ended the file.
     pub(crate) error: io::Error,
 }
@@ -150,6 +152,7 @@ impl<'a> MergedCaptures<'a> {
         self.damaged_files.push(DamagedFile {
             name: path.display().to_string(),
             packets: 0,
+            last_time: None,
             error,
         });
     }
@@ -300,6 +303,7 @@ impl<'a> OpenCapture<'a> {
 
     fn into_damaged(self, error: io::Error) -> DamagedFile {
         DamagedFile {
+            last_time: (self.packets > 0).then(|| self.packet_time()),
             name: self.name,
             packets: self.packets,
             error,

@@ -2,17 +2,18 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::ops::Range;
 
 use foldhash::HashMap;
 use kraft_analysis::{Analysis, Dissection, Pdu};
-use kraft_export::Message;
+use kraft_export::{Message, ProxyLink};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
-use kraft_protocol::util::{ConnectionId, Direction, PduId};
+use kraft_protocol::util::{ConnectionId, Direction, PduId, Timestamp};
 use kraft_report::NotRead;
 use kraft_report::not_read::describe_oversized_messages;
 use kraft_state::facts::produce::expects_response;
-use kraft_state::{OriginalsOnly, State, count_with_example};
+use kraft_state::{CopyStatus, HeldSuspects, State, count_with_example};
 
 use super::dissect::PduObserver;
 use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
@@ -24,8 +25,8 @@ const MAX_QUEUED_BYTES: usize = 256 << 20;
 ///
 /// A message may refer to any earlier one as evidence, so 24 bytes are kept for each.
 ///
-/// A message that was captured twice, as on both sides of a NAT or a TCP proxy, is returned once. A message that is
-/// suspected to be such a copy is held back until it turns out to be an original, or until the captures end.
+/// A message whose packets were captured twice, as on both sides of a NAT, is returned once. Both legs of a proxy are
+/// returned, and the far one is [forwarded](Message::is_forwarded). A message is held back as long as it only seems to be.
 ///
 /// # Panics
 /// After the last message, if a part of the captures could not be read. Otherwise, a test that no response has an error
@@ -44,8 +45,11 @@ impl<'a> Messages<'a> {
             is_finished: false,
             allows_incomplete,
         };
-        if !messages.read_ahead() && !allows_incomplete {
-            require_complete(&messages.not_read())?;
+        if !messages.read_ahead() {
+            messages.pipeline.times.require_packets()?;
+            if !allows_incomplete {
+                require_complete(&messages.not_read())?;
+            }
         }
         Ok(messages)
     }
@@ -66,13 +70,11 @@ impl<'a> Messages<'a> {
         }
         let sink = &mut self.pipeline.processor.sink;
         if self.is_finished {
-            for undecided in sink
+            let undecided = sink
                 .observer
-                .originals
-                .release_all(&sink.analysis.state().connections.copies)
-            {
-                sink.observer.push(undecided);
-            }
+                .suspects
+                .take_all(&sink.analysis.state().connections.copies);
+            sink.observer.push_decided(undecided);
         }
         !sink.observer.queued.is_empty()
     }
@@ -99,19 +101,25 @@ struct QueuedMessage {
     request: Option<PduId>,
     /// Whether this is a request whose response may still come.
     awaits_response: bool,
+    /// False outside of the selected time, where a message is only needed as the counterpart of another.
+    is_selected: bool,
+    /// The link that the message has if a proxy has forwarded it.
+    proxy: Option<ProxyLink>,
 }
 
 /// A request without a response so far.
 struct OpenRequest {
     message: Message,
-    /// The number of messages that were queued before it.
-    number: usize,
+    /// The number of messages that were queued before it; `None` if it is not selected.
+    number: Option<usize>,
 }
 
 /// The messages that were dissected, but not returned yet.
 #[derive(Default)]
 pub(crate) struct MessageQueue {
-    originals: OriginalsOnly<QueuedMessage>,
+    /// The selected time; `None` for all.
+    times: Option<Range<Timestamp>>,
+    suspects: HeldSuspects<QueuedMessage>,
     queued: VecDeque<QueuedMessage>,
     /// The memory that the messages in `queued` take.
     queued_bytes: usize,
@@ -123,24 +131,35 @@ pub(crate) struct MessageQueue {
 }
 
 impl MessageQueue {
+    fn push_decided(&mut self, decided: Vec<(QueuedMessage, bool)>) {
+        for (queued, is_forwarded) in decided {
+            self.push(queued, is_forwarded);
+        }
+    }
+
     /// Adds a message. A response is linked to its request.
-    fn push(&mut self, mut queued: QueuedMessage) {
+    fn push(&mut self, mut queued: QueuedMessage, is_forwarded: bool) {
+        if let (Some(link), true) = (queued.proxy, is_forwarded) {
+            queued.message.set_forwarded(link);
+        }
         if queued.awaits_response {
             let request = OpenRequest {
                 message: queued.message.clone(),
-                number: self.returned + self.queued.len(),
+                number: queued.is_selected.then_some(self.returned + self.queued.len()),
             };
             self.open_requests.insert(queued.id, request);
         }
         if let Some(request) = queued.request.and_then(|request| self.open_requests.remove(&request)) {
             queued.message.link_to(&request.message);
-            if let Some(index) = request.number.checked_sub(self.returned) {
+            if let Some(index) = request.number.and_then(|number| number.checked_sub(self.returned)) {
                 self.queued[index].message.link_to(&queued.message);
                 self.queued[index].awaits_response = false;
             }
         }
-        self.queued_bytes += queued.message.memory_usage();
-        self.queued.push_back(queued);
+        if queued.is_selected {
+            self.queued_bytes += queued.message.memory_usage();
+            self.queued.push_back(queued);
+        }
     }
 
     /// Whether the first message has nothing to wait for, or cannot wait any longer.
@@ -173,29 +192,45 @@ impl PduObserver for MessageQueue {
         true
     }
 
+    fn select_time(&mut self, times: Range<Timestamp>) -> bool {
+        self.times = Some(times);
+        true
+    }
+
+    fn awaits_response(&self) -> bool {
+        self.queued.front().is_some_and(|first| first.awaits_response)
+    }
+
     fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         let copies = &analysis.state().connections.copies;
-        // The PDU may have shown that earlier ones are no copies.
-        while let Some(released) = self.originals.next_released(copies) {
-            self.push(released);
-        }
+        let decided = self.suspects.take_decided(copies);
+        self.push_decided(decided);
         let (Some(id), false) = (dissection.id, pdu.is_stray) else {
             return;
         };
-        if tape.is_limited() {
+        let status = copies.status(id);
+        if status == CopyStatus::Duplicate {
+            return;
+        }
+        let is_selected = self.times.as_ref().is_none_or(|times| times.contains(&pdu.frame.time));
+        if is_selected && tape.is_limited() {
             count_with_example(&mut self.oversized_messages, pdu.frame.frame);
         }
         let body = dissection.evidence(pdu.captured, tape);
         let is_one_way = body.is_some_and(|view| !expects_response(view));
-        let to_queued = || QueuedMessage {
+        let queued = QueuedMessage {
             message: Message::from_pdu(dissection, pdu, tape, analysis),
             id,
             connection: pdu.connection,
             request: dissection.request,
             awaits_response: dissection.direction == Direction::Request && dissection.api.is_some() && !is_one_way,
+            is_selected,
+            proxy: (status != CopyStatus::Original).then(|| ProxyLink::of(dissection, pdu, analysis.state())),
         };
-        if self.originals.admits(id, copies, to_queued) {
-            self.push(to_queued());
+        if status == CopyStatus::Suspected {
+            self.suspects.push(id, queued);
+        } else {
+            self.push(queued, status.is_copy());
         }
     }
 }

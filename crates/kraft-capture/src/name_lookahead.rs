@@ -15,9 +15,12 @@ pub(crate) struct FoundNames {
     pub(crate) last_frame: Option<u32>,
 }
 
-/// A function that gets a topic id without a name and its frame, and reads on until that id has one. It returns `None` if the
+/// A function that gets a topic id without a name, and reads on until that id has one. It returns `None` if the
 /// captures cannot be read again.
-pub(crate) type NameSearch = Box<dyn FnMut([u8; 16], u32) -> Option<FoundNames>>;
+pub(crate) type NameSearch = Box<dyn FnMut([u8; 16]) -> Option<FoundNames>>;
+
+/// A function that gets the first topic id without a name in a stream, and its frame.
+pub(crate) type NameWarning = Box<dyn FnOnce([u8; 16], u32)>;
 
 /// Decides when to search, and whose names an export uses.
 #[derive(Default)]
@@ -26,19 +29,28 @@ pub(crate) struct NameLookahead {
     search: Option<NameSearch>,
     /// The last frame of the search, as long as it has paused ahead of the export.
     paused_at: Option<u32>,
+    warning: Option<NameWarning>,
 }
 
 impl NameLookahead {
-    pub(crate) fn new(search: NameSearch) -> NameLookahead {
+    pub(crate) fn searching(search: NameSearch) -> NameLookahead {
         NameLookahead {
             search: Some(search),
-            paused_at: None,
+            ..NameLookahead::default()
         }
     }
 
-    /// Whether a search may still find names.
-    pub(crate) const fn can_search(&self) -> bool {
-        self.search.is_some()
+    /// For a stream, which cannot be searched.
+    pub(crate) fn warning(warning: NameWarning) -> NameLookahead {
+        NameLookahead {
+            warning: Some(warning),
+            ..NameLookahead::default()
+        }
+    }
+
+    /// Whether an id without a name may still cause a search or a warning.
+    pub(crate) const fn is_active(&self) -> bool {
+        self.search.is_some() || self.warning.is_some()
     }
 
     /// Looks for the names of the topic ids in a PDU that is about to be exported.
@@ -53,8 +65,12 @@ impl NameLookahead {
             if id == METADATA_TOPIC_ID || analysis.state().topic_names().topic_name(id).is_some() {
                 continue;
             }
-            let Some(search) = &mut self.search else { return };
-            let found = search(id, frame);
+            let is_unnamed = |_: &mut NameWarning| analysis.read_topic_name(id, |_| ()).is_none();
+            if let Some(warn) = self.warning.take_if(is_unnamed) {
+                warn(id, frame);
+            }
+            let Some(search) = &mut self.search else { continue };
+            let found = search(id);
             self.paused_at = found.as_ref().and_then(|found| found.last_frame);
             if self.paused_at.is_none() {
                 self.search = None;

@@ -14,6 +14,7 @@ use super::link::SkippedPackets;
 use super::merge::{DamagedFile, MergedCaptures, MergedPacket};
 use super::processor::FrameProcessor;
 use super::ring::RingGap;
+use super::time_selection::{TimeBounds, TimePlace, TimeSelection};
 
 /// The result of an attempt to read a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,9 +66,21 @@ pub struct Pipeline<'a, O> {
     pub(crate) captures: MergedCaptures<'a>,
     /// The consumer of the packets.
     pub processor: FrameProcessor<O>,
+    pub(crate) times: TimeSelection,
+    /// Whether the observer also gets the packets around the selected time.
+    has_context: bool,
 }
 
-impl<O: PduObserver> Pipeline<'_, O> {
+impl<'a, O: PduObserver> Pipeline<'a, O> {
+    pub(crate) const fn new(captures: MergedCaptures<'a>, processor: FrameProcessor<O>, bounds: TimeBounds) -> Self {
+        Pipeline {
+            captures,
+            processor,
+            times: TimeSelection::new(bounds),
+            has_context: false,
+        }
+    }
+
     /// Reads the next frame.
     pub fn step(&mut self) -> ReadStep {
         if self.processor.is_full() {
@@ -82,10 +95,28 @@ impl<O: PduObserver> Pipeline<'_, O> {
                 follows_gap,
                 point,
             })) => {
-                if follows_gap {
-                    self.processor.on_missing_file(packet.time);
-                }
                 let time = packet.time;
+                let observer = &mut self.processor.sink.observer;
+                let place = self
+                    .times
+                    .add(time, |range| self.has_context = observer.select_time(range));
+                let is_needed = match place {
+                    TimePlace::Inside => true,
+                    TimePlace::Around => self.has_context,
+                    TimePlace::Past => observer.awaits_response(),
+                };
+                if !is_needed {
+                    // A live capture would never end. In a file, the time may go back.
+                    if place == TimePlace::Past && self.captures.size.is_none() {
+                        return self.end();
+                    }
+                    self.processor.skip();
+                    return ReadStep::Frame(time);
+                }
+
+                if follows_gap {
+                    self.processor.on_missing_file(time);
+                }
                 self.processor.sink.observer.on_packet(&packet);
                 self.processor.process(&packet, point);
                 if previous.is_some_and(|previous| self.captures.points.update(previous)) {
@@ -93,16 +124,18 @@ impl<O: PduObserver> Pipeline<'_, O> {
                 }
                 ReadStep::Frame(time)
             }
-            Poll::Ready(None) => {
-                self.processor.finish();
-                if let Some(last) = previous {
-                    self.captures.points.update(last);
-                }
-                self.processor.on_points_changed(&self.captures.points);
-                ReadStep::End
-            }
+            Poll::Ready(None) => self.end(),
             Poll::Pending => ReadStep::WouldBlock,
         }
+    }
+
+    fn end(&mut self) -> ReadStep {
+        self.processor.finish();
+        if let Some(last) = self.processor.last_frame() {
+            self.captures.points.update(last);
+        }
+        self.processor.on_points_changed(&self.captures.points);
+        ReadStep::End
     }
 
     /// Reads all frames, or those until `on_progress` breaks. That function also sees the observer.
@@ -129,6 +162,7 @@ impl<O: PduObserver> Pipeline<'_, O> {
         // Free the tape of the last message before the report allocates its memory.
         sink.tape = Tape::new();
         let mut report = make(&mut sink.observer, &sink.analysis);
+        report.capture.frames = self.times.count().unwrap_or(report.capture.frames);
         for entry in self.unread_packets() {
             report.add_not_read(entry);
         }
@@ -140,10 +174,14 @@ impl<O: PduObserver> Pipeline<'_, O> {
         (self.captures.position(), self.captures.size)
     }
 
-    /// Describes the damaged and the missing files, and the packets that were skipped.
+    /// Describes the damaged and the missing files in the selected time, and the packets that could not be parsed.
     fn unread_packets(&self) -> Vec<NotRead> {
-        let mut entries: Vec<NotRead> = self.captures.damaged_files.iter().map(describe_damaged_file).collect();
-        let gaps = &self.captures.ring.gaps;
+        let selected = &self.times.range;
+        let damaged = self.captures.damaged_files.iter();
+        let damaged = damaged.filter(|file| file.last_time < Some(selected.end));
+        let mut entries: Vec<NotRead> = damaged.map(describe_damaged_file).collect();
+        let is_selected = |gap: &&RingGap| gap.end > selected.start && gap.end - gap.duration < selected.end;
+        let gaps = Vec::from_iter(self.captures.ring.gaps.iter().filter(is_selected));
         if let Some(first) = gaps.first() {
             entries.push(describe_gaps(first, gaps.len()));
         }

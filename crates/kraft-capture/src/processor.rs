@@ -37,6 +37,8 @@ pub struct FrameProcessor<O> {
     streams: StreamTable,
     /// `None` before the first frame.
     frames: Option<ProcessedFrames>,
+    /// The number that the next frame gets.
+    next_frame: u32,
     bytes_since_eviction: u64,
     /// The parser of the packets, which counts those that it cannot read.
     pub(crate) parser: PacketParser,
@@ -58,6 +60,7 @@ impl<O: PduObserver> FrameProcessor<O> {
             lookahead: Lookahead::default(),
             streams: StreamTable::default(),
             frames: None,
+            next_frame: 1,
             bytes_since_eviction: 0,
             parser: PacketParser::default(),
         }
@@ -66,7 +69,8 @@ impl<O: PduObserver> FrameProcessor<O> {
     /// Processes a packet from a capture `point` as the next frame.
     pub(crate) fn process(&mut self, packet: &Packet, point: PointSet) {
         let first_time = self.frames.map_or(packet.time, |frames| frames.first_time);
-        let number = self.frames.map_or(1, |frames| frames.last.frame + 1);
+        let number = self.next_frame;
+        self.next_frame += 1;
         let frame = FrameRef {
             frame: number,
             time: packet.time,
@@ -102,6 +106,11 @@ impl<O: PduObserver> FrameProcessor<O> {
         }
     }
 
+    /// Passes over a packet. It keeps its number, so that the others have those that Wireshark shows for the file.
+    pub(crate) const fn skip(&mut self) {
+        self.next_frame += 1;
+    }
+
     /// The frame that was processed last.
     pub(crate) fn last_frame(&self) -> Option<FrameRef> {
         Some(self.frames?.last)
@@ -112,7 +121,7 @@ impl<O: PduObserver> FrameProcessor<O> {
         let Some(frames) = self.frames else { return };
         self.process_queued_frames(true);
         let next = FrameRef {
-            frame: frames.last.frame + 1,
+            frame: self.next_frame,
             time: next_time,
         };
         self.sink.analysis.on_interruption(frames.last, next);
@@ -166,7 +175,7 @@ impl<O: PduObserver> FrameProcessor<O> {
     /// Whether frame numbers or PDU ids are about to run out. They have 32 bits, as in Wireshark.
     pub(crate) fn is_full(&self) -> bool {
         const LIMIT: u32 = u32::MAX - (1 << 26);
-        self.pdu_count() > LIMIT || self.frames.is_some_and(|frames| frames.last.frame > LIMIT)
+        self.pdu_count() > LIMIT || self.next_frame > LIMIT
     }
 
     /// Dissects the data that is still buffered. Call this after the last frame.

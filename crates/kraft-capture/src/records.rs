@@ -1,23 +1,42 @@
 //! Reads the records of captures: as an iterator, or frame by frame.
 
 use std::io;
+use std::ops::Range;
 
 use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_export::{Record, RecordExport, record_direction};
 use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::Timestamp;
 use kraft_report::NotRead;
 
 use super::dissect::PduObserver;
 use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
+use super::transaction_search::TransactionSearch;
 
-impl PduObserver for RecordExport {
+/// Connects the export of records to the reader of capture files.
+pub(crate) struct RecordObserver {
+    pub(crate) export: RecordExport,
+    pub(crate) transactions: TransactionSearch,
+}
+
+impl PduObserver for RecordObserver {
     fn shows_topics(&self, dissection: &Dissection, pdu: &Pdu, analysis: &Analysis) -> bool {
         record_direction(dissection, pdu, analysis.state()).is_some()
     }
 
+    fn select_time(&mut self, times: Range<Timestamp>) -> bool {
+        self.export.filter.times = Some(times);
+        true
+    }
+
+    fn awaits_response(&self) -> bool {
+        self.export.awaits_response()
+    }
+
     fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        if let Some(transfer) = self.read_pdu(dissection, pdu, tape, analysis.state()) {
-            self.add(transfer, analysis.state());
+        if let Some(mut transfer) = self.export.read_pdu(dissection, pdu, tape, analysis.state()) {
+            transfer.resolve_transaction(|write| self.transactions.outcome_of(write));
+            self.export.add(transfer, analysis.state());
         }
     }
 }
@@ -26,12 +45,12 @@ impl PduObserver for RecordExport {
 ///
 /// Take all records after each step. The memory is then bounded, however long the captures are.
 pub struct RecordReader<'a> {
-    pipeline: Pipeline<'a, RecordExport>,
+    pipeline: Pipeline<'a, RecordObserver>,
     is_finished: bool,
 }
 
 impl<'a> RecordReader<'a> {
-    pub(crate) fn new(pipeline: Pipeline<'a, RecordExport>) -> RecordReader<'a> {
+    pub(crate) fn new(pipeline: Pipeline<'a, RecordObserver>) -> RecordReader<'a> {
         RecordReader {
             pipeline,
             is_finished: false,
@@ -48,7 +67,7 @@ impl<'a> RecordReader<'a> {
             ReadStep::Frame(_) => {}
             ReadStep::WouldBlock => {
                 let sink = &mut self.pipeline.processor.sink;
-                sink.observer.release_closed(sink.analysis.state());
+                sink.observer.export.on_idle(sink.analysis.state());
             }
             ReadStep::End => self.finish(),
         }
@@ -63,26 +82,26 @@ impl<'a> RecordReader<'a> {
         self.is_finished = true;
         self.pipeline.processor.finish();
         let sink = &mut self.pipeline.processor.sink;
-        sink.observer.finish(sink.analysis.state());
+        sink.observer.export.finish(sink.analysis.state());
     }
 
     /// Takes the next record whose outcome is known. Returns `None` if that needs another step.
     pub fn next_record(&mut self) -> Option<Record> {
-        self.pipeline.processor.sink.observer.next_record()
+        self.pipeline.processor.sink.observer.export.next_record()
     }
 
     /// Whether [`next_record`](RecordReader::next_record) may return a record without another step.
     pub fn has_records(&self) -> bool {
-        self.pipeline.processor.sink.observer.has_records()
+        self.pipeline.processor.sink.observer.export.has_records()
     }
 
-    /// Takes all records whose outcome is known, writes them like [`Record::write_json`], and returns their number. This
-    /// needs far less memory for Avro and Protobuf.
+    /// Takes all records whose outcome is known, writes them like [`Record::write_json`] or as a
+    /// [list](crate::Reader::list), and returns their number. This needs far less memory for Avro and Protobuf.
     ///
     /// # Errors
     /// If `out` cannot be written.
     pub fn write_records(&mut self, out: &mut impl io::Write) -> io::Result<u64> {
-        self.pipeline.processor.sink.observer.write_records(out)
+        self.pipeline.processor.sink.observer.export.write_records(out)
     }
 
     /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
@@ -94,17 +113,21 @@ impl<'a> RecordReader<'a> {
     /// record was taken.
     pub fn not_read(&self) -> Vec<NotRead> {
         let sink = &self.pipeline.processor.sink;
-        sink.observer.not_read(self.pipeline.not_read(), sink.analysis.state())
+        sink.observer
+            .export
+            .not_read(self.pipeline.not_read(), sink.analysis.state())
     }
 
     /// Checks the names that were given to [`Reader::client`](crate::Reader::client) and
-    /// [`Reader::topic`](crate::Reader::topic). Call this after the last record.
+    /// [`Reader::topic`](crate::Reader::topic), and the selected time. Call this after the last record.
     ///
     /// # Errors
-    /// [`io::ErrorKind::InvalidInput`] if the captures have no such client, or were read completely and have no such topic.
+    /// [`io::ErrorKind::InvalidInput`] if the captures have no packet in that time or no such client, or were read completely
+    /// and have no such topic.
     pub fn require_known_names(&self) -> io::Result<()> {
+        self.pipeline.times.require_packets()?;
         let sink = &self.pipeline.processor.sink;
-        let filter = &sink.observer.filter;
+        let filter = &sink.observer.export.filter;
         filter.clients.require_known(sink.analysis.state())?;
         filter.topics.require_known(&self.not_read(), sink.analysis.state())
     }
@@ -141,6 +164,9 @@ impl<'a> Records<'a> {
     /// Reads up to the first record.
     pub(crate) fn new(mut reader: RecordReader<'a>, allows_incomplete: bool) -> io::Result<Records<'a>> {
         let first = reader.read_record();
+        if first.is_none() {
+            reader.pipeline.times.require_packets()?;
+        }
         if first.is_none() && !allows_incomplete {
             require_complete(&reader.not_read())?;
         }

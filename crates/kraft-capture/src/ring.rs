@@ -17,6 +17,8 @@ pub(crate) struct RingGap {
     pub(crate) after: String,
     /// The time from the last packet of one file to the first packet of the other.
     pub(crate) duration: TimeDelta,
+    /// The time of that first packet.
+    pub(crate) end: Timestamp,
 }
 
 /// The place of a file in one of dumpcap's ring buffers.
@@ -104,6 +106,7 @@ impl RingWatcher {
             before: before.name.clone(),
             after: start.name.to_owned(),
             duration: time - before.last_time,
+            end: time,
         })
     }
 

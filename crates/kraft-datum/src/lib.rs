@@ -27,7 +27,7 @@ pub use self::decoder::DatumDecoder;
 pub use self::model::path::{DatumPath, MAX_PATH_LEN};
 pub use self::model::tape::max_values;
 pub use self::model::types::DatumFormat;
-pub use self::model::value::{Datum, DatumField, DatumName, DatumValue};
+pub use self::model::value::{Datum, DatumField, DatumName, DatumValue, non_finite_name};
 pub use self::problem::{DATUM_EXPERT_INFOS, DatumProblem};
 pub use self::sources::TopicSchema;
 pub use self::window::StreamsWindow;

@@ -17,6 +17,7 @@ use kraft_protocol::util::text::{kafka_uuid, write_text};
 use kraft_protocol::util::{Direction, TimeDelta};
 
 use super::json::{Address, Base64, JsonWriter, lossy_text};
+use super::proxy_link::ProxyLink;
 
 /// The memory that each line reuses.
 #[derive(Default)]
@@ -31,6 +32,8 @@ pub(crate) struct MessageLine<'a> {
     pub(crate) pdu: &'a Pdu<'a>,
     pub(crate) tape: &'a Tape,
     pub(crate) analysis: &'a Analysis,
+    /// `None` unless a proxy has forwarded the message.
+    pub(crate) proxy: Option<ProxyLink>,
 }
 
 /// A fault in the bytes of a message.
@@ -63,6 +66,13 @@ impl<'a> MessageLine<'a> {
         write!(out, "{source} > {destination}  {client}  {info}")?;
         if let Some(time) = self.dissection.response_time {
             write!(out, "  [{:.1} ms]", time.as_secs_f64() * 1000.0)?;
+        }
+        if let Some(link) = self.proxy {
+            write!(out, "  [forwarded")?;
+            if let (Some(frame), Some(delay)) = (link.request_frame, link.delay) {
+                write!(out, " from frame {frame} after {:.1} ms", delay.as_secs_f64() * 1000.0)?;
+            }
+            write!(out, "]")?;
         }
         writeln!(out)
     }
@@ -149,6 +159,13 @@ impl<'a> MessageLine<'a> {
             json.entry("direction", "response");
             json.entry("request_frame", &dissection.counterpart.map(|request| request.frame));
             json.entry("response_time", &dissection.response_time.map(TimeDelta::as_secs_f64));
+        }
+        if let Some(link) = self.proxy {
+            json.entry("forwarded", &true);
+            json.entry("original_request_frame", &link.request_frame);
+            if let Some(delay) = link.delay {
+                json.entry("proxy_delay", &delay.as_secs_f64());
+            }
         }
         json.entry("api", &dissection.api_name());
         json.entry("api_key", &dissection.api.map(|(key, _)| key));

@@ -45,7 +45,7 @@ impl ColumnType {
 }
 
 /// Formats a duration in a unit that suits its length: `0.42 ms`, `49 ms`, `19.065 s`.
-fn format_duration(seconds: f64) -> String {
+pub fn format_duration(seconds: f64) -> String {
     let millis = seconds * 1e3;
     match millis.abs() {
         0.0 => "0 ms".to_owned(),

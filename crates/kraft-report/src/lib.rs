@@ -42,7 +42,7 @@ mod timeline;
 mod unnamed_topics;
 mod updates;
 
-pub use cell::{Cell, Cells, ColumnType};
+pub use cell::{Cell, Cells, ColumnType, format_duration};
 pub use entry::{Cause, ComponentName, Entry, EvidenceItem};
 pub use events::{Event, Importance};
 pub use evidence::EvidenceLog;

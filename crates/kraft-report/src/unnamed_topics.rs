@@ -45,7 +45,8 @@ pub fn describe_never_named_topic(id: [u8; 16], frame: u32) -> String {
 pub fn describe_first_unnamed_topic(id: [u8; 16], frame: u32) -> String {
     format!(
         "Frame {frame} has the topic id {}, whose name is not known yet, so it cannot be selected or printed by name. \
-         During a live capture, run kafka-topics.sh --describe now, so that the names are captured",
+         During a live capture, run kafka-topics.sh --describe now, so that the names are captured. \
+         Or save its output, and start again with --topic-names FILE",
         kafka_uuid(id)
     )
 }

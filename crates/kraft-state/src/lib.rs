@@ -57,7 +57,7 @@ pub use model::cluster::quorum::{Leader, LeaderUpdate, LeaderlessPeriod, Quorum}
 pub use model::cluster::quorum_node::QuorumNode;
 pub use model::cluster::quorums::{QuorumRole, Quorums, Resignation};
 pub use model::cluster::{Cluster, DEFAULT_SESSION_TIMEOUT};
-pub use model::connection::copies::{CopyStatus, OriginalsOnly};
+pub use model::connection::copies::{CopyStatus, HeldSuspects, OriginalsOnly};
 pub use model::connection::fetch::is_fetch_api;
 pub use model::connection::parties::{ClientRole, Requester};
 pub use model::connection::session::{SaslTurn, Session};

@@ -49,6 +49,7 @@ pub(crate) struct ExportSummary {
 pub(crate) fn run_messages(arguments: &MessagesArguments) -> io::Result<ExitCode> {
     let if_empty = match (&arguments.api[..], &arguments.topic[..], &arguments.input.client[..]) {
         _ if !arguments.group.is_empty() => Some("No message names the group and matches all other options"),
+        _ if has_time_range(&arguments.input) => Some("No message in the selected time matches all options"),
         ([], [], _) => None,
         (_, [], []) => Some("No message matches --api. To see the APIs: kraftshark -v --table clients FILE"),
         _ => Some("No message matches all options"),
@@ -125,15 +126,16 @@ pub(crate) fn run(
         pipe::catch_interrupts()?;
     }
     let mut bar = None;
-    let mut reader = reader_of(&input.files, &input.auxiliary)?.on_name_search(move |event| match event {
-        // The bar must be gone before the next line is printed.
-        NameSearchEvent::Progress(progress) if Some(progress.position) == progress.size => bar = None,
-        NameSearchEvent::Progress(progress) => {
-            let bar = bar.get_or_insert_with(|| DelayedBar::new(""));
-            bar.update((progress.position, progress.size));
-        }
-        NameSearchEvent::Warning(text) => print_message(text),
-    });
+    let mut reader =
+        reader_of(&input.files, &input.times, &input.auxiliary)?.on_name_search(move |event| match event {
+            // The bar must be gone before the next line is printed.
+            NameSearchEvent::Progress(progress) if Some(progress.position) == progress.size => bar = None,
+            NameSearchEvent::Progress(progress) => {
+                let bar = bar.get_or_insert_with(|| DelayedBar::new(""));
+                bar.update((progress.position, progress.size));
+            }
+            NameSearchEvent::Warning(text) => print_message(text),
+        });
     for &port in &input.port {
         reader = reader.port(port);
     }
@@ -159,6 +161,11 @@ pub(crate) fn run(
     } else {
         ExitCode::from(EXIT_INCOMPLETE)
     })
+}
+
+/// Whether the user has selected a time.
+pub(crate) const fn has_time_range(input: &ExportInput) -> bool {
+    input.times.since.is_some() || input.times.until.is_some()
 }
 
 /// Whether a capture comes from a pipe.

@@ -5,17 +5,27 @@ use std::path::{Path, PathBuf};
 
 use kraft_capture::Reader;
 
-use crate::arguments::AuxiliaryFiles;
+use crate::arguments::{AuxiliaryFiles, TimeOptions};
 use crate::messages::open;
 use crate::pipe::Pipe;
 
-/// Returns a reader for files, named pipes, and `-` for standard input, with their key logs.
+/// Returns a reader for files, named pipes, and `-` for standard input, with their selected time and their key logs.
 ///
 /// # Errors
 /// If the list has a mistake, or a named pipe cannot be opened.
-pub(crate) fn reader_of<'a>(files: &[PathBuf], options: &AuxiliaryFiles) -> io::Result<Reader<'a>> {
+pub(crate) fn reader_of<'a>(
+    files: &[PathBuf],
+    times: &TimeOptions,
+    options: &AuxiliaryFiles,
+) -> io::Result<Reader<'a>> {
     check_files(files)?;
     let mut reader = Reader::new();
+    if let Some(time) = times.since {
+        reader = reader.since(time);
+    }
+    if let Some(time) = times.until {
+        reader = reader.until(time);
+    }
     for key_log in &options.keys {
         reader = reader.keys(key_log);
     }

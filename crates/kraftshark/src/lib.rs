@@ -119,6 +119,7 @@ fn run_capture(arguments: CaptureArguments) -> io::Result<ExitCode> {
         files: vec![arguments.file],
         options: arguments.options,
         follow: false,
+        times: arguments::TimeOptions::default(),
         auxiliary: arguments::AuxiliaryFiles {
             topic_names: Vec::new(),
             keys: Vec::from_iter(outcome.separate_keys),

@@ -1,14 +1,15 @@
-//! The subcommand `records`, which prints each record as a line of JSON.
+//! The subcommand `records`, which prints a line for each record.
 
 use std::io::{self, BufWriter, IsTerminal, Write};
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use kraft_capture::{ReadStep, Reader, RecordReader};
-use kraft_export::RecordDirection;
+use kraft_export::{PlainType, RecordDirection};
 
-use crate::arguments::{DirectionArgument, RecordsArguments};
-use crate::export::{self, ExportSummary, OUTPUT_BUFFER_SIZE, Output, is_live};
+use crate::arguments::{DirectionArgument, RecordsArguments, TypeArgument};
+use crate::export::{self, ExportSummary, OUTPUT_BUFFER_SIZE, Output, has_time_range, is_live};
 use crate::pipe;
 use crate::progress::DelayedBar;
 
@@ -20,13 +21,8 @@ const FLUSH_INTERVAL: Duration = Duration::from_millis(200);
 /// # Errors
 /// If a capture or the schemas cannot be opened, or the output cannot be written.
 pub(crate) fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
-    let if_empty = match arguments.topic[..] {
-        [] => None,
-        _ if !arguments.input.client.is_empty() => Some("No record matches both --topic and --client"),
-        _ => Some("No record matches --topic. To see the topics: kraftshark --table topics FILE"),
-    };
-    export::run(&arguments.input, if_empty, |reader| {
-        let mut reader = with_filter(reader, arguments).start_records()?;
+    export::run(&arguments.input, advice_if_empty(arguments), |reader| {
+        let mut reader = with_options(reader, arguments).start_records()?;
         let count = print_records(&mut reader, is_live(&arguments.input))?;
         reader.require_known_names()?;
         Ok(ExportSummary {
@@ -36,17 +32,60 @@ pub(crate) fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
     })
 }
 
-fn with_filter<'a>(mut reader: Reader<'a>, arguments: &RecordsArguments) -> Reader<'a> {
+/// What to say if no record is printed; `None` if nothing was selected.
+fn advice_if_empty(arguments: &RecordsArguments) -> Option<&'static str> {
+    let is_key_log = |key: &String| Path::new(key).is_file();
+    Some(match arguments.topic[..] {
+        _ if arguments.key.iter().any(is_key_log) => {
+            "No record has this key. To decrypt TLS with a key log, write --keys"
+        }
+        _ if !arguments.key.is_empty() && arguments.key_type.is_none() => {
+            "No record has this key and matches all other options. If the keys are not text, add --key-type or --schemas, \
+             or write them as --list shows them"
+        }
+        _ if !arguments.key.is_empty() || !arguments.header.is_empty() => "No record matches all options",
+        _ if has_time_range(&arguments.input) => "No record in the selected time matches all options",
+        [] => return None,
+        _ if !arguments.input.client.is_empty() => "No record matches both --topic and --client",
+        _ => "No record matches --topic. To see the topics: kraftshark --table topics FILE",
+    })
+}
+
+fn with_options<'a>(mut reader: Reader<'a>, arguments: &RecordsArguments) -> Reader<'a> {
     for topic in &arguments.topic {
         reader = reader.topic(topic);
     }
     if let Some(path) = &arguments.schemas {
         reader = reader.schemas(path);
     }
+    for key in &arguments.key {
+        reader = reader.key(key);
+    }
+    for (name, value) in &arguments.header {
+        reader = reader.header(name, value);
+    }
+    if let Some(argument) = arguments.key_type {
+        reader = reader.key_type(plain_type(argument));
+    }
+    if let Some(argument) = arguments.value_type {
+        reader = reader.value_type(plain_type(argument));
+    }
+    if arguments.list {
+        reader = reader.list();
+    }
     match arguments.direction {
         Some(DirectionArgument::Produce) => reader.direction(RecordDirection::Produce),
         Some(DirectionArgument::Fetch) => reader.direction(RecordDirection::Fetch),
         None => reader,
+    }
+}
+
+const fn plain_type(argument: TypeArgument) -> PlainType {
+    match argument {
+        TypeArgument::Long => PlainType::Long,
+        TypeArgument::Int => PlainType::Int,
+        TypeArgument::Double => PlainType::Double,
+        TypeArgument::Uuid => PlainType::Uuid,
     }
 }
 

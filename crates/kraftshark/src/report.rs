@@ -36,7 +36,7 @@ pub(crate) fn build(arguments: &ReportArguments) -> io::Result<Report> {
 
 fn configure_reader(arguments: &ReportArguments) -> io::Result<Reader<'static>> {
     let options = &arguments.options;
-    let mut reader = reader_of(&arguments.files, &arguments.auxiliary)?;
+    let mut reader = reader_of(&arguments.files, &arguments.times, &arguments.auxiliary)?;
     if arguments.follow || arguments.files.iter().any(|file| is_pipe(file)) {
         pipe::catch_interrupts()?;
     }

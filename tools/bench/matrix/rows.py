@@ -109,6 +109,19 @@ def records() -> Iterator[Row]:
     yield Row("protobuf", "records --schemas", RECORDS_WITH_SCHEMAS, protobuf | no_schemas)
 
 
+def selections() -> Iterator[Row]:
+    """Each way to list and select records, against printing all of them. No record has these keys or this header."""
+    everything = {"records": kraftshark("records")}
+    for load in ["json", "zstd", "tiny", "broker"]:
+        for options in ["--list", "--key none", "--list --key none", "--header trace=none", "--since=-1s"]:
+            yield command_row(load, f"records {options}", everything)
+    with_schemas = {"records --schemas": RECORDS_WITH_SCHEMAS}
+    for options in ["--list", "--key none"]:
+        yield Row("avro", f"records --schemas {options}", kraftshark("records --schemas {schemas} " + options), with_schemas)
+    yield command_row("json", "records --key-type long --key 42", everything)
+    yield command_row("broker", "--since 10s --until=-10s", REPORT | EDITCAP)
+
+
 def schemas() -> Iterator[Row]:
     """Each framing and a large registry, against the same orders behind a prefix with one schema."""
     with_prefix = {"prefix": on_load("avro", RECORDS_WITH_SCHEMAS)}
@@ -195,6 +208,7 @@ ROWS = [
     *tls(),
     *messages(),
     *records(),
+    *selections(),
     *schemas(),
     *batches(),
     *rust_library(),

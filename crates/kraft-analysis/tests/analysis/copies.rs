@@ -3,8 +3,10 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
-use kafka_protocol::messages::{MetadataRequest, MetadataResponse, RequestHeader, ResponseHeader};
-use kraft_capture::{ReadStep, Reader, report_from};
+use kafka_protocol::messages::{
+    FetchRequest, FetchResponse, MetadataRequest, MetadataResponse, RequestHeader, ResponseHeader,
+};
+use kraft_capture::{Messages, ReadStep, Reader, report_from};
 use kraft_report::{NotReadReason, Report, UnfilteredTap, Verdict};
 use kraft_testing::accidents::{
     addresses, latency_shares, later, on_localhost, substance, through_local_proxy, through_nat, translated, twice,
@@ -30,6 +32,10 @@ fn case(name: &str) -> Vec<Frame> {
 
 fn report_of(frames: &[Frame]) -> Report {
     report_from(&pcap(frames)[..]).expect("the capture should be valid")
+}
+
+fn count_once(messages: Messages) -> u64 {
+    messages.filter(|message| !message.is_forwarded()).count() as u64
 }
 
 fn report_of_case(name: &str) -> Report {
@@ -177,7 +183,7 @@ fn both_legs_of_a_real_proxy_give_the_report_of_the_clients_leg() {
     let file = pcap(&both_legs);
     let messages = Reader::new().stream("", &file[..]).messages();
     assert_eq!(
-        messages.expect("the capture should be valid").count() as u64,
+        count_once(messages.expect("the capture should be valid")),
         expected.capture.messages
     );
 
@@ -289,13 +295,13 @@ impl TwoLegs {
         self
     }
 
-    /// The number of messages and of clients in the report. The library must return as many messages.
+    /// The number of messages and of clients in the report. The library must return as many that are not forwarded.
     fn counts(self) -> (u64, usize) {
         let file = self.writer.finish();
         let report = report_from(&file[..]).expect("the capture should be valid");
         let messages = Reader::new().stream("", &file[..]).messages();
         assert_eq!(
-            messages.expect("the capture should be valid").count() as u64,
+            count_once(messages.expect("the capture should be valid")),
             report.capture.messages
         );
         (report.capture.messages, report.tables["clients"].len())
@@ -330,6 +336,66 @@ fn an_exchange_is_only_a_copy_if_the_capture_proves_it() {
         "the responses differ"
     );
     assert_eq!(legs().inner_response(0).counts(), (3, 2), "the proof is missing");
+}
+
+#[test]
+fn a_real_proxy_that_rewrites_addresses_or_renumbers_requests_counts_once() {
+    for name in ["proxy-same-ids", "proxy-new-ids"] {
+        let report = kraft_capture::report(in_repository(format!("tests/captures/{name}.pcap.gz")))
+            .expect("the capture should be readable");
+        let capture = &report.capture;
+        assert_eq!(report.verdict, Verdict::Ok, "{report}");
+        assert_eq!(
+            (capture.records_produced, capture.records_consumed),
+            (Some(20), 20),
+            "{name}"
+        );
+        assert_eq!((capture.messages, capture.clients), (88, 3), "{name}");
+    }
+}
+
+/// The number of messages that count, if an exchange between the `inner` hosts is nested in one between the `outer` ones. Only their
+/// correlation ids differ.
+fn renumbered_messages(outer: [u8; 2], inner: [u8; 2], exchange: impl Fn(i32) -> [Vec<u8>; 2]) -> u64 {
+    let mut writer = CaptureWriter::new();
+    let mut outer = writer.open_between(outer, 40_000, 9092);
+    let mut inner = writer.open_between(inner, 40_001, 9094);
+    let [outer_request, outer_response] = exchange(1);
+    let [inner_request, inner_response] = exchange(1001);
+    writer.send(&mut outer, End::Client, &outer_request);
+    writer.send(&mut inner, End::Client, &inner_request);
+    writer.send(&mut inner, End::Server, &inner_response);
+    writer.send(&mut outer, End::Server, &outer_response);
+    let report = report_from(&writer.finish()[..]).expect("the capture should be valid");
+    report.capture.messages
+}
+
+#[test]
+fn a_request_with_another_number_is_a_copy_if_its_content_or_its_path_proves_it() {
+    let produce = |id: i32| [request(id as u32), response(id as u32, 0)];
+    let fetch = |id| {
+        let header = RequestHeader::default()
+            .with_request_api_key(1)
+            .with_request_api_version(12)
+            .with_correlation_id(id);
+        [
+            framed(&header, &FetchRequest::default(), 12),
+            framed(
+                &ResponseHeader::default().with_correlation_id(id),
+                &FetchResponse::default(),
+                12,
+            ),
+        ]
+    };
+    assert_eq!(renumbered_messages([1, 2], [2, 3], produce), 2);
+    assert_eq!(renumbered_messages([1, 2], [2, 3], fetch), 2);
+    assert_eq!(renumbered_messages([1, 2], [2, 2], produce), 2);
+    assert_eq!(
+        renumbered_messages([1, 2], [2, 2], fetch),
+        4,
+        "a second consumer runs on the broker's host"
+    );
+    assert_eq!(renumbered_messages([1, 2], [4, 3], produce), 4);
 }
 
 /// Two clients that write the same records to two new clusters may look like a proxy, until the clusters disagree.

@@ -66,7 +66,7 @@ pub struct Extract {
     /// The real name or address for each made-up one, also for those on other connections of the captures. A name may be a
     /// password that somebody has typed in the wrong place.
     pub name_map: BTreeMap<String, String>,
-    /// The report of the whole captures.
+    /// The report of the whole captures, or of their selected time.
     pub source: Report,
     /// The problems and warnings that the extract should show.
     pub problems: Vec<Entry>,
@@ -109,6 +109,7 @@ pub(crate) fn run(
     let distorted_messages = redactor.as_ref().map_or(0, |redactor| redactor.messages.distorted);
     let mut cleaner = redactor.map(Redactor::finish).transpose()?;
     require_unbroken(first_pass)?;
+    pipeline.times.require_packets()?;
 
     let source = pipeline.report(|planner, analysis| planner.tap.report(analysis));
     let sink = &pipeline.processor.sink;
@@ -122,6 +123,7 @@ pub(crate) fn run(
             sources,
             map,
             fingerprints: &sink.observer.fingerprints,
+            times: pipeline.times.count().map(|_| pipeline.times.range.clone()),
             on_progress,
         },
     };

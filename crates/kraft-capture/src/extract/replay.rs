@@ -2,11 +2,11 @@
 
 use std::hash::BuildHasher;
 use std::io::{self, ErrorKind};
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::task::Poll;
 
 use foldhash::quality::FixedState;
-use kraft_protocol::util::TimeDelta;
+use kraft_protocol::util::{TimeDelta, Timestamp};
 use pcap_file::DataLink;
 
 use super::connection_map::{ConnectionMap, StreamSet};
@@ -50,7 +50,10 @@ pub(super) fn fingerprint(packet: &Packet) -> u32 {
 pub(super) struct Replay<'a, 'p> {
     pub(super) sources: &'a [CaptureSource<'static>],
     pub(super) map: &'a ConnectionMap,
+    /// One for each packet in the selected time.
     pub(super) fingerprints: &'a [u32],
+    /// The selected time; `None` for all.
+    pub(super) times: Option<Range<Timestamp>>,
     pub(super) on_progress: &'a mut ProgressHandler<'p>,
 }
 
@@ -72,17 +75,24 @@ impl Replay<'_, '_> {
         let has_ends = matches!(selection, FrameSelection::StreamsAndEnds(_));
         let mut start = None;
         let mut last_selected = None;
-        for (frame, expected) in (1..).zip(self.fingerprints) {
+        let mut expected = self.fingerprints;
+        let mut frame = 0;
+        while let Some((&next, rest)) = expected.split_first() {
             let Poll::Ready(Some(merged)) = captures.next_packet(&mut |_| {}) else {
                 return Err(changed());
             };
             let packet = merged.packet;
-            if fingerprint(&packet) != *expected {
+            frame += 1;
+            if self.times.as_ref().is_some_and(|times| !times.contains(&packet.time)) {
+                continue;
+            }
+            expected = rest;
+            if fingerprint(&packet) != next {
                 return Err(changed());
             }
 
             let start = *start.get_or_insert_with(|| emptied(&packet));
-            let is_last = frame as usize == self.fingerprints.len();
+            let is_last = rest.is_empty();
             let flow = self.map.flow_of(frame);
             if selection.contains(flow.map(|flow| flow.stream)) {
                 if has_ends && last_selected.is_none() && packet.time - start.time >= MIN_SILENCE {

@@ -12,4 +12,5 @@ mod memory;
 mod redact;
 mod resets;
 mod tcp;
+mod time_range;
 mod tls;

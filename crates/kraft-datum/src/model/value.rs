@@ -284,7 +284,7 @@ impl Display for DatumValue<'_> {
 }
 
 /// The name that Java and JavaScript have for a number that is not finite.
-fn non_finite_name(number: f64) -> &'static str {
+pub fn non_finite_name(number: f64) -> &'static str {
     if number.is_nan() {
         "NaN"
     } else if number > 0.0 {

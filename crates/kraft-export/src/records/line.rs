@@ -7,10 +7,10 @@ use kraft_protocol::object_tree::Value;
 use kraft_protocol::util::PduId;
 use serde::ser::{Serialize, SerializeMap, SerializeSeq, SerializeStruct, Serializer};
 
-use super::datum::{DatumExport, DiscardBudget, may_have_schema};
+use super::datum::{DatumExport, DiscardBudget, RecordContent, may_have_schema};
 use super::record::{Record, RecordDirection, RecordHeader, RecordStatus, TimestampType};
 use super::transfer::Transfer;
-use crate::json::{Address, Base64, JsonWriter, copy_document, lossy_text};
+use crate::json::{Address, Base64, JsonWriter, copy_document};
 
 impl Record {
     /// Writes the line that `kraftshark records` prints, including its line break. `docs/reference/output.md` lists the keys.
@@ -31,6 +31,7 @@ impl Serialize for Record {
         let mut object = MapAsStruct(serializer.serialize_map(None)?);
         add_kcat_keys(self, &mut object)?;
         add_trees(self, &mut object)?;
+        add_sizes(self, &mut object)?;
         add_origin(self, &mut object)?;
         object.end()
     }
@@ -66,6 +67,7 @@ impl LineWriter {
         } else {
             add_trees(record, &mut &mut json)?;
         }
+        add_sizes(record, &mut &mut json)?;
         let origin_of = Some((transfer.pdu, record.status));
         if self.origin_of == origin_of {
             json.raw(&self.origin);
@@ -83,14 +85,15 @@ fn add_decoded(record: &Record, decoder: &mut DatumExport, budget: &mut DiscardB
     for (keys, is_key) in [(KEY, true), (PAYLOAD, false)] {
         decoder.decode(record, is_key, budget, |content, window| {
             match content {
-                Content::Datum(datum) => {
+                RecordContent::Framed(Content::Datum(datum)) => {
                     json.entry(keys.decoded, &datum);
                     if datum.has_named_type() {
                         json.entry(keys.type_name, datum.type_name());
                     }
                 }
-                Content::FieldNumbers(datum) => json.entry(keys.fields, &datum),
-                Content::Json(document) => copy_document(keys.decoded, document, json),
+                RecordContent::Framed(Content::FieldNumbers(datum)) => json.entry(keys.fields, &datum),
+                RecordContent::Framed(Content::Json(document)) => copy_document(keys.decoded, document, json),
+                RecordContent::Plain(value) => json.entry(keys.decoded, &value),
             }
             if let Some(window) = window {
                 json.entry(KEY_WINDOW, &window);
@@ -134,12 +137,21 @@ fn add_kcat_keys<S: SerializeStruct>(record: &Record, object: &mut S) -> Result<
         object.serialize_field("ts", &millis)?;
     }
     object.serialize_field("broker", &record.broker)?;
-    if !record.headers.is_empty() {
-        let flat = FlatHeaders::of(&record.headers);
-        object.serialize_field(if flat.is_binary { "headers_base64" } else { "headers" }, &flat)?;
+    let binary_count = record.headers.iter().filter(|header| is_binary(header)).count();
+    if binary_count < record.headers.len() {
+        object.serialize_field("headers", &TextHeaders(&record.headers))?;
+    }
+    if binary_count > 0 {
+        object.serialize_field("headers_base64", &Base64Headers(&record.headers))?;
     }
     KEY.add(&record.key, object)?;
     PAYLOAD.add(&record.payload, object)
+}
+
+/// Adds the lengths of the key and the value. They are null for null, and for a secret.
+fn add_sizes<S: SerializeStruct>(record: &Record, object: &mut S) -> Result<(), S::Error> {
+    object.serialize_field("key_size", &record.key.as_bytes().map(<[u8]>::len))?;
+    object.serialize_field("payload_size", &record.payload.as_bytes().map(<[u8]>::len))
 }
 
 /// Adds the keys that say who has sent or received the record, and with which result.
@@ -150,11 +162,13 @@ fn add_origin<S: SerializeStruct>(record: &Record, object: &mut S) -> Result<(),
     };
     object.serialize_field("direction", direction)?;
     object.serialize_field("frame", &record.frame)?;
+    object.serialize_field("time", &record.time)?;
     object.serialize_field("client_id", &record.client_id)?;
     object.serialize_field("client_address", &Address(record.client_address))?;
     if let Some(id) = &record.transactional_id {
         object.serialize_field("transactional_id", id)?;
     }
+    add_if_any("transaction", record.transaction.as_ref(), object)?;
     if let Some(layout) = record.layout_version {
         object.serialize_field("layout_version", &layout)?;
     }
@@ -180,30 +194,36 @@ impl<M: SerializeMap> SerializeStruct for MapAsStruct<M> {
     }
 }
 
-/// The keys and values of headers in turns.
-struct FlatHeaders<'a> {
-    headers: &'a [RecordHeader],
-    /// Whether any value is not text, so that all are written in base64.
-    is_binary: bool,
+fn is_binary(header: &RecordHeader) -> bool {
+    let bytes = header.value.as_bytes().unwrap_or_default();
+    !bytes.is_ascii() && std::str::from_utf8(bytes).is_err()
 }
 
-impl FlatHeaders<'_> {
-    fn of(headers: &[RecordHeader]) -> FlatHeaders<'_> {
-        let mut values = headers.iter().filter_map(|header| header.value.as_bytes());
-        let is_binary = values.any(|bytes| std::str::from_utf8(bytes).is_err());
-        FlatHeaders { headers, is_binary }
+/// The keys and values of the headers that are not binary, in turns.
+struct TextHeaders<'a>(&'a [RecordHeader]);
+
+impl Serialize for TextHeaders<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut array = serializer.serialize_seq(None)?;
+        for header in self.0 {
+            if let Ok(text) = header.value.as_bytes().map(std::str::from_utf8).transpose() {
+                array.serialize_element(&header.key)?;
+                array.serialize_element(&text)?;
+            }
+        }
+        array.end()
     }
 }
 
-impl Serialize for FlatHeaders<'_> {
+/// The keys and values of all headers in turns, with each value in base64.
+struct Base64Headers<'a>(&'a [RecordHeader]);
+
+impl Serialize for Base64Headers<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut array = serializer.serialize_seq(Some(2 * self.headers.len()))?;
-        for header in self.headers {
+        let mut array = serializer.serialize_seq(Some(2 * self.0.len()))?;
+        for header in self.0 {
             array.serialize_element(&header.key)?;
-            match header.value.as_bytes() {
-                Some(bytes) if self.is_binary => array.serialize_element(&Base64(bytes))?,
-                bytes => array.serialize_element(&bytes.map(lossy_text))?,
-            }
+            array.serialize_element(&header.value.as_bytes().map(Base64))?;
         }
         array.end()
     }

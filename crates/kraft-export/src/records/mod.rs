@@ -7,15 +7,24 @@
 //!         in a message    for their responses       time is decoded                  of JSON
 //! ```
 //!
-//! datum.rs adds the decoded form of keys and values, and unread.rs counts what cannot be exported.
+//! filter.rs selects messages, and search.rs records. datum.rs and plain.rs decode keys and values, transactions.rs finds the
+//! outcome of transactions, and unread.rs counts what cannot be exported. For `--list`, time_order.rs comes before the queue,
+//! and list.rs writes the lines, with the delays of first_sends.rs.
 //!
 //! Batches stay as they are on the wire until their records are asked for, so a compressed one takes no more memory.
 
 mod datum;
 pub(crate) mod export;
 pub(crate) mod file;
+pub(crate) mod filter;
+mod first_sends;
 mod line;
+mod list;
+pub(crate) mod plain;
 mod queue;
 pub(crate) mod record;
+mod search;
+mod time_order;
+pub(crate) mod transactions;
 pub(crate) mod transfer;
 mod unread;

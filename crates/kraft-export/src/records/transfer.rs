@@ -12,34 +12,14 @@ use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FE
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{ConnectionId, Name, NameKind, PduId, Timestamp};
 use kraft_protocol::views::{ProduceRequest, View};
-use kraft_report::ClientFilter;
 use kraft_state::State;
 use kraft_state::facts::produce::expects_response;
 use kraft_state::facts::{Acknowledgment, PartitionEntry, PartitionKey, read_partitions};
 
 use super::datum::DiscardBudget;
-use super::record::RecordDirection;
+use super::record::{RecordDirection, TransactionOutcome};
+use super::transactions::TransactionalWrite;
 use crate::topic_filter::TopicFilter;
-
-/// The clients, the topics and the direction whose records are exported.
-#[derive(Clone, Debug, Default)]
-pub struct RecordFilter {
-    /// The clients whose records are exported.
-    pub clients: ClientFilter,
-    /// The topics whose records are exported.
-    pub topics: TopicFilter,
-    /// The groups whose messages are exported; empty for all. This does not apply to records, which name no group.
-    pub groups: Vec<String>,
-    /// `None` for both directions.
-    pub direction: Option<RecordDirection>,
-}
-
-impl RecordFilter {
-    /// Whether the records in this direction are exported.
-    pub(super) fn has_direction(&self, direction: RecordDirection) -> bool {
-        self.direction.is_none_or(|wanted| wanted == direction)
-    }
-}
 
 /// The batches in one message, by partition.
 #[derive(Debug)]
@@ -56,6 +36,11 @@ pub struct Transfer {
     pub(super) client_address: SocketAddr,
     /// The transactional id in a Produce request.
     pub(super) transactional_id: Option<String>,
+    /// `None` unless this is a Produce request in a transaction.
+    write: Option<TransactionalWrite>,
+    pub(super) transaction: Option<TransactionOutcome>,
+    /// False if the records are not exported, and only read for the delays of others.
+    pub(super) is_selected: bool,
     pub(super) broker: Option<i32>,
     pub(super) layout_version: Option<i16>,
     /// Whether this is a Produce request that has not asked for `acks=0`.
@@ -139,6 +124,7 @@ pub(super) struct RecordMessage<'a> {
     pub(super) pdu: &'a Pdu<'a>,
     pub(super) direction: RecordDirection,
     pub(super) body: StructView<'a>,
+    pub(super) is_selected: bool,
 }
 
 impl RecordMessage<'_> {
@@ -158,6 +144,9 @@ impl RecordMessage<'_> {
             client_id: client_id.filter(|id| id.is_known()).map(|id| state.names.bytes(id)),
             client_address: state.names.socket_address(connection.endpoints[client_side as usize]),
             transactional_id: self.transactional_id(),
+            write: TransactionalWrite::of(self.body, self.pdu.frame.frame),
+            transaction: None,
+            is_selected: self.is_selected,
             layout_version: self.dissection.older_layout(),
             broker: advertised.and_then(|advertised| advertised.broker),
             expects_response: self.direction == RecordDirection::Produce && expects_response(self.body),
@@ -204,7 +193,7 @@ impl RecordMessage<'_> {
         };
         let is_wanted = filter.selects(&name) || id.is_some_and(|id| filter.selects(kafka_uuid(id).as_bytes()));
         if !is_wanted {
-            if is_id {
+            if is_id && self.is_selected {
                 transfer.skipped_ids.push(resolved);
             }
             return;
@@ -243,6 +232,13 @@ impl RecordMessage<'_> {
 }
 
 impl Transfer {
+    /// Calls `find` for the outcome of the transaction, if there are exported records that are produced in one.
+    pub fn resolve_transaction(&mut self, find: impl FnOnce(TransactionalWrite) -> Option<TransactionOutcome>) {
+        if self.is_selected && !self.partitions.is_empty() {
+            self.transaction = self.write.and_then(find);
+        }
+    }
+
     /// The memory that the transfer takes, in bytes.
     pub(super) fn memory_usage(&self) -> usize {
         let mut bytes = self.partitions.capacity() * size_of::<PartitionBatches>();

@@ -8,7 +8,8 @@ use kraft_report::NotRead;
 use kraft_report::not_read::{MESSAGES, describe_oversized_messages, describe_undecoded};
 use kraft_state::{State, count_with_example};
 
-use super::transfer::{RecordFilter, Transfer};
+use super::filter::RecordFilter;
+use super::transfer::Transfer;
 
 /// Everything that an export lacks, apart from the defects of the capture. Each count has the frame of the first one.
 #[derive(Debug, Default)]
@@ -26,6 +27,7 @@ impl UnreadRecords {
     /// Counts a batch of this message.
     pub(super) fn add_batch(&mut self, error: BatchError, transfer: &mut Transfer) {
         match error {
+            _ if !transfer.is_selected => {}
             BatchError::Malformed => count_with_example(&mut self.malformed_batches, transfer.frame),
             BatchError::TooLarge if transfer.is_limited => {}
             BatchError::TooLarge => {

@@ -97,3 +97,38 @@ fn compressed_records_are_nested_under_the_name_of_their_topic() {
         json!({"Key": "trace", "Value": "b2"})
     );
 }
+
+#[test]
+fn both_legs_of_a_proxy_are_exported_and_the_far_one_links_to_the_original() {
+    for name in ["proxy-same-ids", "proxy-new-ids"] {
+        let path = format!("tests/captures/{name}.pcap.gz");
+        let lines = lines_of(&path, &[]);
+        let messages = kraft_capture::messages(kraft_testing::files::in_repository(&path));
+        let messages = Vec::from_iter(messages.expect("it is a capture"));
+        assert_eq!((lines.len(), messages.len()), (176, 176), "{name}");
+
+        for (line, message) in lines.iter().zip(&messages) {
+            let is_at_broker = [message.source(), message.destination()].contains(&([10, 71, 0, 1], 9092).into());
+            assert_eq!(line["frame"], message.frame());
+            assert_eq!(line["forwarded"] == true, is_at_broker, "{line}");
+            assert_eq!([message.is_forwarded(), message.has("kraft.copy")], [is_at_broker; 2]);
+            assert_eq!(line["original_request_frame"], json!(message.original_request_frame()));
+            assert_eq!(
+                line["proxy_delay"],
+                json!(message.proxy_delay().map(|delay| delay.as_secs_f64()))
+            );
+            if !is_at_broker || message.is_response() {
+                continue;
+            }
+            let is_original = |other: &&kraft_export::Message| Some(other.frame()) == message.original_request_frame();
+            let original = messages.iter().find(is_original).expect("it is captured");
+            assert!(
+                !original.is_forwarded() && original.body() == message.body(),
+                "{message}"
+            );
+            assert_eq!(message.proxy_delay(), Some(message.time() - original.time()));
+            let response = message.response().expect("it is answered");
+            assert_eq!(response.original_request_frame(), Some(original.frame()));
+        }
+    }
+}

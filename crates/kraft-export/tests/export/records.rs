@@ -57,7 +57,7 @@ fn a_reset_outside_of_the_window_closes_nothing() {
 }
 
 #[test]
-fn a_binary_header_value_turns_all_values_of_its_record_into_base64() {
+fn text_headers_stay_text_beside_a_binary_one() {
     let mut record = kraft_capture::records(in_repository(SHOP))
         .expect("readable")
         .find(|record| record.key == "java-none-1")
@@ -67,7 +67,27 @@ fn a_binary_header_value_turns_all_values_of_its_record_into_base64() {
     record.headers[1].value = Value::Null;
     let line = json!(record);
     assert_eq!(line["headers_base64"], json!(["trace", "/w==", "trace", null]));
-    assert_eq!(line.get("headers"), None);
+    assert_eq!(line["headers"], json!(["trace", null]));
+    record.headers[1].value = Value::Bytes("é".into());
+    assert_eq!(json!(record)["headers"], json!(["trace", "é"]));
+    record.headers.truncate(1);
+    assert_eq!(json!(record).get("headers"), None);
+}
+
+#[test]
+fn a_line_has_the_time_of_its_frame_and_the_sizes_of_key_and_value() {
+    let mut session = Session::new();
+    session.produce(batch(0, 0, &[keyed_record(b"", b"\xff\xfe")]));
+    session.capture.pause(Duration::from_secs(3));
+    session.acknowledge(0);
+    session.fetch(0, batch_of(0, "a"));
+    let capture = session.capture.finish();
+    let messages = Reader::new().stream("", &capture[..]).messages();
+    let times = Vec::from_iter(messages.expect("it is a capture").map(|message| message.time()));
+    let records = Export::of(Reader::new().stream("", &capture[..])).records;
+    let keys = |index: usize| ["time", "key_size", "payload_size"].map(|key| json!(records[index])[key].clone());
+    assert_eq!(keys(0), [json!(times[0]), json!(0), json!(2)]);
+    assert_eq!(keys(1), [json!(times[3]), json!(null), json!(1)]);
 }
 
 #[test]

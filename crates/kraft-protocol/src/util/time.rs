@@ -20,6 +20,9 @@ impl Timestamp {
     /// The earliest representable time.
     #[doc(hidden)]
     pub const MIN: Timestamp = Timestamp(i64::MIN);
+    /// The latest representable time.
+    #[doc(hidden)]
+    pub const MAX: Timestamp = Timestamp(i64::MAX);
 
     /// Converts milliseconds since the Unix epoch, the unit of Kafka's timestamps.
     pub const fn from_millis(millis: i64) -> Timestamp {

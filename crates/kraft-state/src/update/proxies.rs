@@ -22,7 +22,7 @@ impl State {
         self.connections.copies.proxies.insert(host, sender);
         let is_forwarded =
             |suspect: &SuspectedPdu| ProxyHost::of_client(suspect.client.host, suspect.server, &self.names) == sender;
-        for suspect in self.connections.copies.decide(CopyStatus::Copy, is_forwarded) {
+        for suspect in self.connections.copies.decide(CopyStatus::Forwarded, is_forwarded) {
             self.mark_outbound(suspect.connection);
             self.retract_client_connection(&suspect);
         }

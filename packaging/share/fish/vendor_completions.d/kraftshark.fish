@@ -1,6 +1,6 @@
 # Print an optspec for argparse to handle cmd's options that are independent of any subcommand.
 function __fish_kraftshark_global_optspecs
-    string join \n json html mask table= q/quiet v/verbose check= allow= client= group= t/topic= verify no-verify port= controller-port= session-timeout= follow keys= topic-names= h/help V/version
+    string join \n json html mask table= q/quiet v/verbose check= allow= client= group= t/topic= verify no-verify port= controller-port= session-timeout= follow since= until= keys= topic-names= h/help V/version
 end
 
 function __fish_kraftshark_needs_command
@@ -49,6 +49,8 @@ complete -c kraftshark -n "not __fish_seen_subcommand_from report records messag
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l controller-port -d 'A controller port, in addition to 9093' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l since -d 'Start at this time: 12:04:51 (UTC), 2026-12-25T13:04:51+01:00, 90s after the start, or -5m before the end' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l until -d 'Stop just before this time, written as for --since' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l json -d 'Print the whole report as one JSON object'
@@ -62,7 +64,7 @@ complete -c kraftshark -n "not __fish_seen_subcommand_from report records messag
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s V -l version -d 'Print version'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "report" -d 'Diagnose capture files and print the report (the default)'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "records" -d 'Print each record that a client has produced or consumed, as JSON or as a list'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "messages" -d 'Print each request and response as a line of JSON'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "baseline" -d 'Print the settings and behavior of clients and brokers, in a stable form for diff'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "extract" -d 'Write a capture without records, credentials, real names and addresses'
@@ -94,6 +96,8 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s t -l to
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l controller-port -d 'A controller port, in addition to 9093' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l since -d 'Start at this time: 12:04:51 (UTC), 2026-12-25T13:04:51+01:00, 90s after the start, or -5m before the end' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l until -d 'Stop just before this time, written as for --since' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l json -d 'Print the whole report as one JSON object'
@@ -105,26 +109,43 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l verify 
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l follow -d 'Print each problem when it begins and when it ends; Ctrl+C prints the report'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l key -d 'Print only the records with this key; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l header -d 'Print only the records with this header; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s t -l topic -d 'Print only the records of this topic, given by name or by id; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l direction -d 'Print only the records that are produced, or only those that are fetched' -r -f -a "produce\t'From producers to brokers'
 fetch\t'From brokers to consumers'"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schemas -d 'Decode keys and values with the schemas in this file or folder' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l key-type -d 'Decode all keys as Kafka\'s serializer for this type writes them' -r -f -a "long\t'LongSerializer: 8 bytes'
+int\t'IntegerSerializer: 4 bytes'
+double\t'DoubleSerializer: 8 bytes'
+uuid\t'UUIDSerializer: 36 characters. 16 bytes are read, too'"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l value-type -d 'Decode all values as Kafka\'s serializer for this type writes them' -r -f -a "long\t'LongSerializer: 8 bytes'
+int\t'IntegerSerializer: 4 bytes'
+double\t'DoubleSerializer: 8 bytes'
+uuid\t'UUIDSerializer: 36 characters. 16 bytes are read, too'"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l client -d 'Limit the output to this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l since -d 'Start at this time: 12:04:51 (UTC), 2026-12-25T13:04:51+01:00, 90s after the start, or -5m before the end' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l until -d 'Stop just before this time, written as for --since' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l list -d 'Print a readable line for each record instead of JSON, in the order of time'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l api -d 'Print only the messages of this API, given by name or by API key; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -s t -l topic -d 'Print only the messages that mention this topic, given by name or by id; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l group -d 'Print only the messages that name this group, and their responses; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l client -d 'Limit the output to this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l since -d 'Start at this time: 12:04:51 (UTC), 2026-12-25T13:04:51+01:00, 90s after the start, or -5m before the end' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l until -d 'Stop just before this time, written as for --since' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l list -d 'Print a readable line for each message instead of JSON'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l client -d 'Limit the output to this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l since -d 'Start at this time: 12:04:51 (UTC), 2026-12-25T13:04:51+01:00, 90s after the start, or -5m before the end' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l until -d 'Stop just before this time, written as for --since' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l api-versions -d 'List each API with the highest version that the client has used'
@@ -139,6 +160,8 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s t -l t
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l controller-port -d 'A controller port, in addition to 9093' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l since -d 'Start at this time: 12:04:51 (UTC), 2026-12-25T13:04:51+01:00, 90s after the start, or -5m before the end' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l until -d 'Stop just before this time, written as for --since' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keep-payloads -d 'Copy the packets as they are: with everybody\'s records and passwords, and with the TLS secrets'
@@ -189,7 +212,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l no-size
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l json -d 'Print one JSON object instead of text'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "report" -d 'Diagnose capture files and print the report (the default)'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "records" -d 'Print each record that a client has produced or consumed, as JSON or as a list'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "messages" -d 'Print each request and response as a line of JSON'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "baseline" -d 'Print the settings and behavior of clients and brokers, in a stable form for diff'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "extract" -d 'Write a capture without records, credentials, real names and addresses'

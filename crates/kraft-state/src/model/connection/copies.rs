@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use foldhash::{HashMap, HashSet};
 use kraft_net::{ProxyHost, RelayedRequests};
-use kraft_protocol::util::{Cache, ConnectionId, Endpoint, Name, PduId};
+use kraft_protocol::util::{Cache, ConnectionId, Endpoint, FrameRef, Name, PduId};
 
 use crate::facts::ClientKey;
 
@@ -25,8 +25,17 @@ pub enum CopyStatus {
     Original,
     /// The PDU looks like one that a proxy has forwarded. The response on the other leg will decide.
     Suspected,
-    /// Another PDU counts in its place.
-    Copy,
+    /// The PDU is on the far leg of a proxy. That on the client's leg counts in its place.
+    Forwarded,
+    /// The packets of the PDU were captured twice, and the others count.
+    Duplicate,
+}
+
+impl CopyStatus {
+    /// Whether another PDU counts in the place of this one.
+    pub const fn is_copy(self) -> bool {
+        matches!(self, CopyStatus::Forwarded | CopyStatus::Duplicate)
+    }
 }
 
 /// The ways in which the messages of a connection may be in the capture twice.
@@ -83,10 +92,14 @@ pub struct Copies {
     pub(crate) relayed: RelayedRequests,
     /// The hosts that are proven to forward requests, each with the address from which it has last done so.
     pub proxies: Cache<ProxyHost, ProxyHost, MAX_PROXIES>,
+    /// The servers that are proven to renumber the requests that they forward, each with the server that gets them.
+    pub(crate) renumbering_routes: Cache<(Endpoint, Endpoint), (), MAX_PROXIES>,
     /// The hosts whose sidecars get requests in plaintext, each with the server of those requests.
     pub(crate) plaintext_sidecars: Cache<(Name, Endpoint), (), MAX_PROXIES>,
     /// The PDUs that are copies, or were ever suspected.
     statuses: HashMap<PduId, CopyStatus>,
+    /// The frame of the client's request, for each request that is forwarded or was ever suspected.
+    pub(crate) original_frames: HashMap<PduId, FrameRef>,
     /// The PDUs that are suspected now.
     suspects: Vec<SuspectedPdu>,
     /// The number of times that suspicions were decided.
@@ -100,14 +113,19 @@ impl Copies {
         self.statuses.get(&pdu).copied().unwrap_or(CopyStatus::Original)
     }
 
+    /// The frame of the client's request, if this `request` is forwarded or suspected, and that one was captured.
+    pub fn original_frame(&self, request: PduId) -> Option<FrameRef> {
+        self.original_frames.get(&request).copied()
+    }
+
     /// Whether there is room for another suspected request.
     pub(crate) fn can_suspect(&self) -> bool {
         self.suspects.len() < MAX_SUSPECTS
     }
 
     /// Records that a new PDU is a copy.
-    pub(crate) fn add_copy(&mut self, pdu: PduId) {
-        self.statuses.insert(pdu, CopyStatus::Copy);
+    pub(crate) fn add_copy(&mut self, pdu: PduId, status: CopyStatus) {
+        self.statuses.insert(pdu, status);
     }
 
     /// Records that a new PDU may be a copy.
@@ -142,25 +160,69 @@ impl Copies {
     /// Evicts the status of all PDUs except `needed`.
     pub(crate) fn keep_only(&mut self, needed: &HashSet<PduId>) {
         self.statuses.retain(|pdu, _| needed.contains(pdu));
+        self.original_frames.retain(|pdu, _| needed.contains(pdu));
+    }
+}
+
+/// Holds something for each suspected PDU until that is decided.
+#[derive(Debug)]
+pub struct HeldSuspects<T> {
+    suspected: Vec<(PduId, T)>,
+    /// The value of [`Copies::decisions`] when `suspected` was last checked.
+    decisions: u64,
+}
+
+impl<T> Default for HeldSuspects<T> {
+    fn default() -> Self {
+        HeldSuspects {
+            suspected: Vec::new(),
+            decisions: 0,
+        }
+    }
+}
+
+impl<T> HeldSuspects<T> {
+    /// Adds a PDU that is suspected now.
+    pub fn push(&mut self, pdu: PduId, value: T) {
+        self.suspected.push((pdu, value));
+    }
+
+    /// Removes the PDUs that were decided since the last call, in capture order. Each comes with whether it is a copy.
+    #[inline]
+    pub fn take_decided(&mut self, copies: &Copies) -> Vec<(T, bool)> {
+        let mut decided = Vec::new();
+        if self.decisions != copies.decisions {
+            self.decisions = copies.decisions;
+            for (pdu, value) in std::mem::take(&mut self.suspected) {
+                match copies.status(pdu) {
+                    CopyStatus::Suspected => self.suspected.push((pdu, value)),
+                    status => decided.push((value, status.is_copy())),
+                }
+            }
+        }
+        decided
+    }
+
+    /// Like [`take_decided`](Self::take_decided), but removes all PDUs. In doubt, a PDU is no copy.
+    pub fn take_all(&mut self, copies: &Copies) -> Vec<(T, bool)> {
+        let all = self.suspected.drain(..);
+        all.map(|(pdu, value)| (value, copies.status(pdu).is_copy())).collect()
     }
 }
 
 /// A filter for something that counts PDUs: it drops the copies, and holds suspected PDUs back until they are decided.
 #[derive(Debug)]
 pub struct OriginalsOnly<T> {
-    suspected: Vec<(PduId, T)>,
+    suspects: HeldSuspects<T>,
     /// The PDUs that have turned out to be originals, in capture order.
     released: VecDeque<T>,
-    /// The value of [`Copies::decisions`] when `suspected` was last checked.
-    decisions: u64,
 }
 
 impl<T> Default for OriginalsOnly<T> {
     fn default() -> Self {
         OriginalsOnly {
-            suspected: Vec::new(),
+            suspects: HeldSuspects::default(),
             released: VecDeque::new(),
-            decisions: 0,
         }
     }
 }
@@ -170,7 +232,7 @@ impl<T> OriginalsOnly<T> {
     pub fn admits(&mut self, pdu: PduId, copies: &Copies, to_owned: impl FnOnce() -> T) -> bool {
         let status = copies.status(pdu);
         if status == CopyStatus::Suspected {
-            self.suspected.push((pdu, to_owned()));
+            self.suspects.push(pdu, to_owned());
         }
         status == CopyStatus::Original
     }
@@ -179,30 +241,30 @@ impl<T> OriginalsOnly<T> {
     pub fn push(&mut self, pdu: PduId, copies: &Copies, value: T) {
         match copies.status(pdu) {
             CopyStatus::Original => self.released.push_back(value),
-            CopyStatus::Suspected => self.suspected.push((pdu, value)),
-            CopyStatus::Copy => {}
+            CopyStatus::Suspected => self.suspects.push(pdu, value),
+            CopyStatus::Forwarded | CopyStatus::Duplicate => {}
         }
     }
 
     /// Removes the next PDU that was held back and has turned out to be an original. Returns `None` if there is none.
     pub fn next_released(&mut self, copies: &Copies) -> Option<T> {
-        if self.decisions != copies.decisions {
-            self.decisions = copies.decisions;
-            for (pdu, value) in std::mem::take(&mut self.suspected) {
-                self.push(pdu, copies, value);
-            }
-        }
+        let decided = self.suspects.take_decided(copies);
+        self.release_originals(decided);
         self.released.pop_front()
     }
 
     /// Removes all PDUs that were held back and are not known to be copies. In doubt, a PDU counts.
     pub fn release_all(&mut self, copies: &Copies) -> Vec<T> {
-        let mut all = Vec::from(std::mem::take(&mut self.released));
-        for (pdu, value) in std::mem::take(&mut self.suspected) {
-            if copies.status(pdu) != CopyStatus::Copy {
-                all.push(value);
+        let all = self.suspects.take_all(copies);
+        self.release_originals(all);
+        std::mem::take(&mut self.released).into()
+    }
+
+    fn release_originals(&mut self, decided: Vec<(T, bool)>) {
+        for (value, is_copy) in decided {
+            if !is_copy {
+                self.released.push_back(value);
             }
         }
-        all
     }
 }

@@ -5,14 +5,35 @@
 //! suspected to be copies.
 
 use kraft_net::{Exchange, MessageHash, ProxyHost, RelayOutcome, Side, WatchedRequest};
-use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQUEST};
-use kraft_protocol::util::{ConnectionId, Direction, Endpoint, PduId};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::object_tree::spec_of;
+use kraft_protocol::schema::messages::{
+    API_VERSIONS_REQUEST, CONSUMER_GROUP_HEARTBEAT_REQUEST, DESCRIBE_CLUSTER_REQUEST, FIND_COORDINATOR_REQUEST,
+    HEARTBEAT_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST, SASL_HANDSHAKE_REQUEST, SYNC_GROUP_REQUEST,
+};
+use kraft_protocol::schema::values_outside_records;
+use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, PduId};
 
-use super::{DecodedPdu, Pdu};
+use super::DecodedPdu;
 use crate::model::connection::PendingRequest;
 use crate::model::connection::copies::{CopyStatus, SuspectedPdu};
 use crate::model::connection::usage::is_workload_api;
 use crate::state::State;
+
+/// The APIs whose requests have records or a member id. Two clients do not send the same one by chance.
+const DISTINCTIVE_APIS: [i16; 4] = [
+    PRODUCE_REQUEST.key,
+    HEARTBEAT_REQUEST.key,
+    SYNC_GROUP_REQUEST.key,
+    CONSUMER_GROUP_HEARTBEAT_REQUEST.key,
+];
+
+/// The APIs in whose responses a proxy that knows Kafka replaces the addresses of the brokers with its own.
+const APIS_WITH_ADDRESSES: [i16; 3] = [
+    METADATA_REQUEST.key,
+    FIND_COORDINATOR_REQUEST.key,
+    DESCRIBE_CLUSTER_REQUEST.key,
+];
 
 /// Determines and records the status of a new PDU, and returns whether the PDU has to be diagnosed. If a proxy may
 /// forward the PDU, its hash is stored in `pending`.
@@ -32,15 +53,18 @@ pub(super) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state
     }
 
     let status = match (&new_pdu.exchange, new_pdu.correlation_id, dissection.api) {
-        _ if connection.copy.is_duplicate => CopyStatus::Copy,
-        (Some(exchange), ..) => classify_response(exchange, pdu, state),
+        _ if connection.copy.is_duplicate => CopyStatus::Duplicate,
+        (Some(exchange), ..) => classify_response(exchange, decoded, state),
         (None, Some(_), Some((key, _))) if is_watched && dissection.direction == Direction::Request => {
-            let hash = MessageHash::of(pdu.captured);
-            let request = watched_request(new_pdu.id, hash, pdu.connection, client_side, state);
+            let hash = MessageHash::of_request(pdu.captured);
+            let request = WatchedRequest {
+                correlation_id: new_pdu.correlation_id,
+                ..watched_request(new_pdu.id, pdu.frame, hash, pdu.connection, client_side, state)
+            };
             pending.hash = Some(hash);
             classify_request(request, key, expects_response, state)
         }
-        _ if connection.is_copy() => CopyStatus::Copy,
+        _ if connection.is_copy() => CopyStatus::Forwarded,
         _ => CopyStatus::Original,
     };
 
@@ -55,8 +79,8 @@ pub(super) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state
 
     match status {
         CopyStatus::Original => true,
-        CopyStatus::Copy => {
-            state.connections.copies.add_copy(new_pdu.id);
+        CopyStatus::Forwarded | CopyStatus::Duplicate => {
+            state.connections.copies.add_copy(new_pdu.id, status);
             false
         }
         CopyStatus::Suspected => {
@@ -82,8 +106,10 @@ fn is_same_for_all_clients(key: i16) -> bool {
     key == API_VERSIONS_REQUEST.key || key == SASL_HANDSHAKE_REQUEST.key
 }
 
+/// Describes a request, without its correlation id.
 fn watched_request(
     id: PduId,
+    frame: FrameRef,
     hash: MessageHash,
     connection: ConnectionId,
     client: Side,
@@ -94,7 +120,9 @@ fn watched_request(
     let server = sidecar.unwrap_or(endpoints[client.other() as usize]);
     WatchedRequest {
         id,
+        frame,
         hash,
+        correlation_id: None,
         connection,
         sender: ProxyHost::of_client(endpoints[client as usize].host, server, &state.names),
         receiver: ProxyHost::of(server.host, &state.names),
@@ -108,14 +136,19 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
     let proxies = &state.connections.copies.proxies;
     let may_be_forwarded = expects_response || proxies.get(&request.receiver).is_some();
 
-    let inbound = state.connections.copies.relayed.find_inbound(&request);
+    let relayed = &state.connections.copies.relayed;
+    let is_distinctive = expects_response && DISTINCTIVE_APIS.contains(&key);
+    let is_plausible = |inbound: &WatchedRequest| may_be_renumbered(inbound, &request, is_distinctive, state);
+    let inbound = relayed
+        .find_inbound(&request, |_| true)
+        .or_else(|| relayed.find_inbound(&request.unnumbered(), is_plausible));
     let status = match inbound {
         None => CopyStatus::Original,
         Some(_) if leg.is_refuted => CopyStatus::Original,
-        Some(inbound) if leg.is_outbound || is_from_sidecar(&inbound, &request, state) => CopyStatus::Copy,
+        Some(inbound) if leg.is_outbound || is_from_sidecar(&inbound, &request, state) => CopyStatus::Forwarded,
         // Where everything runs on one host, a client sends the same ApiVersions or Metadata to each broker at once.
         Some(inbound) if inbound.sender == request.sender && !is_workload_api(key) => CopyStatus::Original,
-        Some(inbound) if proxies.get(&inbound.receiver) == Some(&request.sender) => CopyStatus::Copy,
+        Some(inbound) if proxies.get(&inbound.receiver) == Some(&request.sender) => CopyStatus::Forwarded,
         Some(inbound) if may_be_dual_write(&inbound, &request, state) => CopyStatus::Original,
         Some(_) if expects_response && state.connections.copies.can_suspect() => CopyStatus::Suspected,
         Some(_) => CopyStatus::Original,
@@ -125,16 +158,37 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
         state.connection_mut(request.connection).copy.proxy.is_outbound = false;
         state.clear_suspects(request.connection);
     } else if let Some(inbound) = &inbound {
-        state.connections.copies.relayed.add_outbound(inbound, &request);
+        let copies = &mut state.connections.copies;
+        copies.relayed.add_outbound(inbound, &request);
+        copies.original_frames.insert(request.id, inbound.frame);
     }
-    if let (CopyStatus::Copy, Some(inbound)) = (status, inbound) {
+    if let (CopyStatus::Forwarded, Some(inbound)) = (status, inbound) {
         state.mark_inbound(inbound.connection);
         state.mark_outbound(request.connection);
     }
     if may_be_forwarded {
         state.watch_inbound(request);
+        // Otherwise, the client's next request with the same content would look like a copy of this copy.
+        if status == CopyStatus::Original || !request.is_local() {
+            state.watch_inbound(request.unnumbered());
+        }
     }
     status
+}
+
+/// Whether two requests that differ only in their correlation ids may be the legs of a proxy.
+///
+/// Consumers with the same client id send the same Fetch requests, and get the same responses. So unless the request
+/// `is_distinctive`, the path must show a proxy, too: it leads through three hosts, or was proven by another request.
+fn may_be_renumbered(inbound: &WatchedRequest, outbound: &WatchedRequest, is_distinctive: bool, state: &State) -> bool {
+    let connection = state.connections.all.get(inbound.connection.0);
+    // A client repeats the requests of a connection that it has given up.
+    if connection.is_none_or(|connection| connection.is_closed()) {
+        return false;
+    }
+    let has_three_hosts = inbound.receiver == outbound.sender && !inbound.is_local() && !outbound.is_local();
+    let routes = &state.connections.copies.renumbering_routes;
+    is_distinctive || has_three_hosts || routes.get(&(inbound.server, outbound.server)).is_some()
 }
 
 /// Whether `inbound` was redirected to a sidecar, and `request` leaves the same host without being redirected.
@@ -157,10 +211,23 @@ pub fn classify_client_hello(captured: &[u8], connection: ConnectionId, client: 
         return;
     }
     let id = state.capture.pdus.next_id();
-    let hello = watched_request(id, MessageHash::of(start), connection, client, state);
+    let hello = watched_request(
+        id,
+        state.latest_frame(),
+        MessageHash::of(start),
+        connection,
+        client,
+        state,
+    );
     if hello.receiver == ProxyHost::Loopback {
         state.watch_inbound(hello);
-    } else if state.connections.copies.relayed.find_inbound(&hello).is_some() {
+    } else if state
+        .connections
+        .copies
+        .relayed
+        .find_inbound(&hello, |_| true)
+        .is_some()
+    {
         state.mark_outbound(connection);
     }
 }
@@ -185,21 +252,62 @@ fn may_be_dual_write(inbound: &WatchedRequest, outbound: &WatchedRequest, state:
 
 /// Returns the copy status of a response, which is the same as that of its request. The response may also confirm or
 /// refute that another connection is the outbound leg of a proxy.
-fn classify_response(exchange: &Exchange<PendingRequest>, pdu: &Pdu, state: &mut State) -> CopyStatus {
+fn classify_response(exchange: &Exchange<PendingRequest>, decoded: &DecodedPdu, state: &mut State) -> CopyStatus {
     if let Some(hash) = exchange.fact.hash {
-        let request = watched_request(exchange.request, hash, pdu.connection, pdu.sender.other(), state);
+        let pdu = decoded.pdu;
+        let unnumbered = watched_request(
+            exchange.request,
+            pdu.frame,
+            hash,
+            pdu.connection,
+            pdu.sender.other(),
+            state,
+        );
+        let request = WatchedRequest {
+            correlation_id: decoded.new_pdu.correlation_id,
+            ..unnumbered
+        };
         let (key, _) = exchange.api;
-        let host = request.receiver;
-        match state.connections.copies.relayed.on_response(&request, pdu.captured) {
-            // Nodes on different hosts do not reach each other by a loopback address, so if the proxy receives on
-            // loopback and sends from another address, a nested exchange of any API proves it.
-            Some(RelayOutcome::Nested(sender)) if sender != host || !is_same_for_all_clients(key) => {
-                state.confirm_proxy(host, sender);
+        let hash_of_response = || match decoded.body {
+            Some(_) if APIS_WITH_ADDRESSES.contains(&key) => hash_without_addresses(pdu.captured, decoded.tape),
+            _ => MessageHash::of_response(pdu.captured),
+        };
+        for request in [request, unnumbered] {
+            if let Some(outcome) = state.connections.copies.relayed.on_response(&request, hash_of_response) {
+                apply_outcome(outcome, &request, key, state);
             }
-            Some(RelayOutcome::Unconfirmed(outbound)) => state.doubt_proxy(host, outbound, false),
-            Some(RelayOutcome::Refuted(outbound)) => state.doubt_proxy(host, outbound, true),
-            Some(RelayOutcome::Nested(_)) | None => {}
         }
     }
     state.connections.copies.status(exchange.request)
+}
+
+fn hash_without_addresses(captured: &[u8], tape: &Tape) -> MessageHash {
+    let mut hash = MessageHash::of(());
+    for (field, at, len, _) in values_outside_records(tape.body()) {
+        if !matches!(spec_of(field).name, "Host" | "Port") {
+            hash = MessageHash::of((hash, captured.get(at as usize..at as usize + len as usize)));
+        }
+    }
+    hash
+}
+
+/// Records what the response to `inbound`, whose API has this `key`, has shown about its server.
+fn apply_outcome(outcome: RelayOutcome, inbound: &WatchedRequest, key: i16, state: &mut State) {
+    let host = inbound.receiver;
+    match outcome {
+        // Nodes on different hosts do not reach each other by a loopback address, so if the proxy receives on
+        // loopback and sends from another address, a nested exchange of any API proves it.
+        RelayOutcome::Nested(sender, _) if sender == host && is_same_for_all_clients(key) => {}
+        RelayOutcome::Nested(sender, server) => {
+            state.confirm_proxy(host, sender);
+            if inbound.correlation_id.is_none() {
+                let routes = &mut state.connections.copies.renumbering_routes;
+                routes.insert((inbound.server, server), ());
+            }
+        }
+        RelayOutcome::Unconfirmed(outbound) => state.doubt_proxy(host, outbound, false),
+        // A proxy that knows Kafka removes the versions that it cannot read.
+        RelayOutcome::Refuted(_) if key == API_VERSIONS_REQUEST.key => {}
+        RelayOutcome::Refuted(outbound) => state.doubt_proxy(host, outbound, true),
+    }
 }

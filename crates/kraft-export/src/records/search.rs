@@ -1,0 +1,97 @@
+//! Selects records by their keys and headers. A user may write these in any form in which the list shows them.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use data_encoding::HEXLOWER_PERMISSIVE;
+use foldhash::HashSet;
+use serde_json::Value as Json;
+
+use super::datum::{DatumExport, DiscardBudget, may_have_schema};
+use super::filter::RecordFilter;
+use super::plain::PlainType;
+use super::record::Record;
+
+/// The keys and headers that are wanted. The default selects all records.
+#[derive(Debug, Default)]
+pub(super) struct RecordSearch {
+    keys: HashSet<Vec<u8>>,
+    decoded_keys: Vec<Json>,
+    /// The values for each name.
+    headers: BTreeMap<String, Vec<Vec<u8>>>,
+}
+
+impl RecordSearch {
+    /// Prepares the search for the keys and headers of a filter.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::InvalidInput`] if a key cannot be of the `key_type`.
+    pub(super) fn new(filter: &RecordFilter, key_type: Option<PlainType>) -> io::Result<RecordSearch> {
+        let mut search = RecordSearch::default();
+        for key in &filter.keys {
+            search.add_key(key, key_type)?;
+        }
+        for (name, value) in &filter.headers {
+            let values = search.headers.entry(name.clone()).or_default();
+            values.push(value.clone());
+            values.extend(parse_hex(value));
+        }
+        Ok(search)
+    }
+
+    fn add_key(&mut self, key: &[u8], key_type: Option<PlainType>) -> io::Result<()> {
+        let from_hex = parse_hex(key);
+        let Some(key_type) = key_type else {
+            self.keys.insert(key.to_vec());
+            self.keys.extend(from_hex);
+            self.decoded_keys.extend(std::str::from_utf8(key).map(Json::from));
+            self.decoded_keys.extend(serde_json::from_slice::<Json>(key));
+            return Ok(());
+        };
+        let text = String::from_utf8_lossy(key);
+        let decoded = key_type.parse(&text);
+        if decoded.is_none() && from_hex.is_none() {
+            let message = format!("The key {text:?} is not {key_type}");
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
+        }
+        self.keys.extend(from_hex);
+        self.decoded_keys.extend(decoded);
+        Ok(())
+    }
+
+    /// Whether a record is wanted. A key that cannot be decoded is counted, because it may be a wanted one.
+    #[inline]
+    pub(super) fn selects(&self, record: &Record, decoder: &mut DatumExport, budget: &mut DiscardBudget) -> bool {
+        let wants_any_key = self.keys.is_empty() && self.decoded_keys.is_empty();
+        self.has_headers(record) && (wants_any_key || self.has_key(record, decoder, budget))
+    }
+
+    fn has_headers(&self, record: &Record) -> bool {
+        self.headers.iter().all(|(name, wanted)| {
+            let with_name = record.headers.iter().filter(|header| header.key == *name);
+            let mut values = with_name.filter_map(|header| header.value.as_bytes());
+            values.any(|value| wanted.iter().any(|wanted| wanted == value))
+        })
+    }
+
+    fn has_key(&self, record: &Record, decoder: &mut DatumExport, budget: &mut DiscardBudget) -> bool {
+        if record.key.as_bytes().is_some_and(|key| self.keys.contains(key)) {
+            return true;
+        }
+        let is_wanted = |key: &Json| self.decoded_keys.contains(key);
+        if !may_have_schema(record) {
+            return record.key_decoded.as_ref().is_some_and(is_wanted);
+        }
+        let mut is_found = false;
+        decoder.decode(record, true, budget, |content, _| {
+            is_found = content.into_json().as_ref().is_some_and(is_wanted);
+        });
+        is_found
+    }
+}
+
+/// The bytes of a text such as `0x00ff`.
+fn parse_hex(text: &[u8]) -> Option<Vec<u8>> {
+    let digits = text.strip_prefix(b"0x").filter(|digits| !digits.is_empty())?;
+    HEXLOWER_PERMISSIVE.decode(digits).ok()
+}
