@@ -5,13 +5,16 @@ use std::io::{self, ErrorKind};
 use kraft_analysis::{Analysis, AnalysisOptions, AnalysisScope, Dissection, Pass, Pdu};
 use kraft_export::{Decoded, DecodedKind, DecodedMessage, Diagnostic, find_api};
 use kraft_net::{MAX_SIZE, Side};
-use kraft_protocol::bytes::{ByteRange, FieldValue, Severity, Tape, TapeEvent, payload};
+use kraft_protocol::bytes::{ByteRange, Severity, Tape};
 use kraft_protocol::decode::{RecordsWanted, sasl};
 use kraft_protocol::object_tree::TREE_BUDGET;
 use kraft_protocol::schema::{self, header};
-use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
+use kraft_protocol::util::{ConnectionId, Direction, FrameRef, Timestamp};
 
+use super::foreign_bytes::hide_foreign_bytes;
 use super::guess::{self, PREFIX_LENGTH};
+use super::part_guess::{MessagePart, PartGuess, detect_part, detect_prefix};
+use super::parts::decode_parts;
 
 const CLIENT: Side = Side::A;
 const SERVER: Side = Side::B;
@@ -21,7 +24,7 @@ const TREE_BYTES_PER_BYTE: usize = 24;
 const MIN_TREE_BUDGET: usize = 24 << 20;
 
 /// Decodes and checks requests, and the responses that follow them, with or without their size prefixes. For a response
-/// without its request, use a [`Decoder`].
+/// without its request, use a [`Decoder`]. Each [`MessagePart`], such as record batches, is recognized, too.
 ///
 /// ```
 /// # use kraft_capture as kraft;
@@ -49,16 +52,17 @@ pub struct Decoder {
     has_size_prefixes: Option<bool>,
     response_api: Option<(i16, i16)>,
     has_only_requests: bool,
+    part: Option<MessagePart>,
 }
 
 impl Decoder {
-    /// Creates a decoder that detects size prefixes, and tells requests from responses.
+    /// Creates a decoder that detects size prefixes, and tells requests from responses and from parts of messages.
     pub fn new() -> Decoder {
         Decoder::default()
     }
 
     /// Says whether each message starts with its int32 size. A test should say so: otherwise, a forgotten size prefix
-    /// is no fault.
+    /// is no fault. For a [part](Decoder::part), this is the length of its field, which may also be a varint.
     #[must_use]
     pub fn size_prefix(mut self, is_present: bool) -> Decoder {
         self.has_size_prefixes = Some(is_present);
@@ -69,6 +73,21 @@ impl Decoder {
     #[must_use]
     pub fn only_requests(mut self) -> Decoder {
         self.has_only_requests = true;
+        self
+    }
+
+    /// Takes the input for this part of a message, even if it is damaged or looks like another one. Without this, a part
+    /// is only recognized by a decoder that has no other option set.
+    ///
+    /// ```
+    /// # use kraft_capture as kraft;
+    /// let decoder = kraft::Decoder::new().part(kraft::MessagePart::Subscription);
+    /// let decoded = decoder.decode(b"\0\0\0\0\0\x01\0\x06orders\xff\xff\xff\xff");
+    /// assert_eq!(decoded.messages[0].fields[1]["Topics"][0], "orders");
+    /// ```
+    #[must_use]
+    pub fn part(mut self, part: MessagePart) -> Decoder {
+        self.part = Some(part);
         self
     }
 
@@ -96,7 +115,13 @@ impl Decoder {
     /// The trees have at most about 100,000 fields for each megabyte of the input, and a million in total. Messages after
     /// that limit are not decoded, and the result is then [`Incomplete`](kraft_export::Validity::Incomplete).
     pub fn decode(&self, bytes: &[u8]) -> Decoded {
-        let mut conversation = PastedConversation::new(*self, bytes);
+        let budget = bytes.len().saturating_mul(TREE_BYTES_PER_BYTE);
+        let budget = budget.clamp(MIN_TREE_BUDGET, TREE_BUDGET);
+        if let Some(guess) = self.find_part(bytes) {
+            return decode_parts(bytes, guess, budget);
+        }
+
+        let mut conversation = PastedConversation::new(*self, bytes, budget);
         let mut messages = Vec::new();
         let mut offset = 0;
         loop {
@@ -107,14 +132,24 @@ impl Decoder {
             let left = bytes.len() - offset;
             let is_last = left == 0 || conversation.budget == 0 || message.kind == DecodedKind::Unknown;
             if is_last && left > 0 {
-                let text = format!("The {left} bytes after this are not decoded. Decode them separately");
-                message.add_unchecked(Diagnostic::new(Severity::Warn, "limit", ByteRange::WHOLE_PDU, text));
+                message.add_undecoded_rest(left);
             }
             messages.push(message);
             if is_last {
                 return Decoded::new(messages);
             }
         }
+    }
+
+    /// The part of a message that `bytes` are, or `None` if they are taken for whole messages.
+    fn find_part(&self, bytes: &[u8]) -> Option<PartGuess> {
+        if let Some(part) = self.part {
+            return Some(detect_prefix(bytes, part, self.has_size_prefixes));
+        }
+        // A test that expects messages must not pass with something else.
+        let expects_messages =
+            self.has_size_prefixes.is_some() || self.response_api.is_some() || self.has_only_requests;
+        if expects_messages { None } else { detect_part(bytes) }
     }
 }
 
@@ -146,7 +181,7 @@ struct PastedConversation {
 }
 
 impl PastedConversation {
-    fn new(options: Decoder, input: &[u8]) -> PastedConversation {
+    fn new(options: Decoder, input: &[u8], budget: usize) -> PastedConversation {
         let mut analysis = Analysis::new(AnalysisOptions {
             scope: AnalysisScope::EXPORT,
             ..AnalysisOptions::default()
@@ -164,10 +199,7 @@ impl PastedConversation {
             tape: Tape::new(),
             frame: 0,
             expects_tokens: false,
-            budget: input
-                .len()
-                .saturating_mul(TREE_BYTES_PER_BYTE)
-                .clamp(MIN_TREE_BUDGET, TREE_BUDGET),
+            budget,
         }
     }
 
@@ -253,7 +285,9 @@ impl PastedConversation {
             return NextMessage::Request;
         }
 
-        let is_request = guess::looks_like_request(content);
+        // Without a size prefix, four bytes that may be an API and a version are too little evidence.
+        let is_request =
+            guess::looks_like_request(content) && (self.has_size_prefixes || guess::has_whole_header(content));
         let Some(api) = self.api_of_response(content) else {
             // After a first message, bytes that only resemble a request are more likely a response without a pending
             // request.
@@ -300,6 +334,13 @@ impl PastedConversation {
             DecodedMessage::with_budget(&dissection, &pdu, &self.tape, self.has_size_prefixes, &mut self.budget);
         self.explain_undecoded(&dissection, bytes, &mut message);
         self.add_violations(&dissection, &mut message);
+        if bytes.len() == length {
+            suspect_header(
+                &dissection,
+                bytes.get(PREFIX_LENGTH..).unwrap_or_default(),
+                &mut message,
+            );
+        }
         message
     }
 
@@ -360,7 +401,7 @@ impl PastedConversation {
                 "The input is empty"
             } else if self.frame == 1 && self.options.response_api.is_none() {
                 "These bytes are not a request. A response needs its request before it, or its API and version \
-                 (--api NAME --api-version N)"
+                 (--api NAME --api-version N). For a damaged request, add --request, and for a part of a message --part"
             } else {
                 "These bytes are neither a request nor the response to one. Check the sizes before them"
             };
@@ -388,31 +429,42 @@ impl PastedConversation {
     }
 }
 
-/// Hides the bytes that were not decoded, and in a damaged message also the strings that extend over binary data. If
-/// the start or the size of a message is wrong, these bytes belong to another message, and may contain a password.
-fn hide_foreign_bytes(tape: &mut Tape, pdu: &[u8]) {
-    let is_damaged = tape.stop().is_some() || tape.faults().next().is_some();
-    let mut position = 0;
-    while let Some(&event) = tape.events().get(position) {
-        match event {
-            TapeEvent::Leaf {
-                field: header::UNDECODED,
-                ..
-            } => tape.hide(position),
-            TapeEvent::Leaf {
-                at,
-                len,
-                value: FieldValue::Text { prefix },
-                ..
-            } if is_damaged && payload(pdu, at, len, prefix).iter().any(u8::is_ascii_control) => tape.hide(position),
-            // Batches hide their own secrets, and their offsets may refer to a buffer.
-            TapeEvent::Open { field, events, .. } if header::is_record_structure(field.message) => {
-                position += events as usize - 1;
-            }
-            _ => {}
-        }
-        position += 1;
+/// Adds a diagnostic if the message only fits with another version of its header. `content` follows the size prefix.
+fn suspect_header(dissection: &Dissection, content: &[u8], message: &mut DecodedMessage) {
+    let (Some(api), DecodedKind::Request | DecodedKind::Response) = (dissection.api, message.kind) else {
+        return;
+    };
+    if message.diagnostics.is_empty() {
+        return;
     }
+    let Some(other) = guess::other_header(content, dissection.direction, api) else {
+        return;
+    };
+    let (_, expected) = header::spec_and_version(dissection.direction, api.0, api.1);
+    let difference = match (dissection.direction, other.version) {
+        (Direction::Request, 0) => "has no client id",
+        (Direction::Request, 1) if expected == 0 => "has a client id",
+        _ if other.version < expected => "has no tagged fields",
+        _ => "ends with tagged fields",
+    };
+    let text = format!(
+        "The header seems to be v{}, which {difference}: with that, the body fits exactly. This API version needs header \
+         v{expected}",
+        other.version
+    );
+    // A single byte too many is tolerated, and may as well be at the end.
+    let severity = if other.has_one_byte_more {
+        Severity::Warn
+    } else {
+        Severity::Error
+    };
+    let range = ByteRange {
+        at: PREFIX_LENGTH as u32,
+        len: other.size,
+    };
+    message.add(Diagnostic::new(severity, "wrong_header_version", range, text));
+    // The other diagnostics follow from this one.
+    message.diagnostics.rotate_right(1);
 }
 
 /// The diagnostic for a size prefix that promises more bytes than the input has.

@@ -31,21 +31,71 @@ pub(crate) fn request_api(bytes: &[u8]) -> Option<(i16, i16)> {
 }
 
 /// Decodes a header and a body without records. Returns their length, or `None` if they are malformed or unknown.
-fn decode_trial(bytes: &[u8], direction: Direction, (key, version): (i16, i16), tape: &mut Tape) -> Option<usize> {
+fn decode_trial(bytes: &[u8], direction: Direction, api: (i16, i16), tape: &mut Tape) -> Option<usize> {
+    let (_, header_version) = header::spec_and_version(direction, api.0, api.1);
+    let (_, length) = decode_with_header(header_version, bytes, direction, api, tape)?;
+    Some(length)
+}
+
+/// Decodes a message as if its header had this version. Returns the length of the header and that of the whole message,
+/// or `None` if it is malformed or unknown.
+fn decode_with_header(
+    header_version: i16,
+    bytes: &[u8],
+    direction: Direction,
+    (key, version): (i16, i16),
+    tape: &mut Tape,
+) -> Option<(u32, usize)> {
     let message = schema::api(key)?.message(direction);
     if !message.versions.contains(version) {
         return None;
     }
-    let (header, header_version) = header::spec_and_version(direction, key, version);
+    let (header, _) = header::spec_and_version(direction, key, version);
     let bytes = &bytes[..bytes.len().min(MAX_SIZE as usize)];
     let mut reader = ByteReader::from_slice(bytes);
     decode(header, header_version, &mut reader, tape).ok()?;
+    let header_size = reader.pos();
     decode(message, version, &mut reader, tape).ok()?;
     if is_sound(tape.events()) {
-        Some(reader.pos() as usize)
+        Some((header_size, reader.pos() as usize))
     } else {
         None
     }
+}
+
+/// A version of the header that is wrong for a message, but with which its body fits exactly.
+pub(crate) struct OtherHeader {
+    pub version: i16,
+    /// The size of the header in bytes.
+    pub size: u32,
+    /// Whether the message is also well-formed with the right header, and then leaves a single byte.
+    pub has_one_byte_more: bool,
+}
+
+/// Finds the header version with which `bytes` are exactly one message, if they are not with the right one.
+pub(crate) fn other_header(bytes: &[u8], direction: Direction, api: (i16, i16)) -> Option<OtherHeader> {
+    let length = match direction {
+        Direction::Request => decode_trial(bytes, direction, api, &mut Tape::new()),
+        Direction::Response => response_length(bytes, api),
+    };
+    if length == Some(bytes.len()) {
+        return None;
+    }
+    let (header, _) = header::spec_and_version(direction, api.0, api.1);
+    for version in (0..=header.versions.last).rev() {
+        let mut tape = Tape::new();
+        let Some((size, other_length)) = decode_with_header(version, bytes, direction, api, &mut tape) else {
+            continue;
+        };
+        if other_length == bytes.len() && tape.faults().next().is_none() {
+            return Some(OtherHeader {
+                version,
+                size,
+                has_one_byte_more: length == Some(bytes.len() - 1),
+            });
+        }
+    }
+    None
 }
 
 /// The length of the well-formed request at the start of `bytes`, if there is one.
@@ -70,6 +120,41 @@ pub(crate) fn response_length(bytes: &[u8], api: (i16, i16)) -> Option<usize> {
 pub(crate) fn has_client_id(bytes: &[u8]) -> bool {
     let client_id = bytes.get(CLIENT_ID_AT..).unwrap_or_default();
     client_id_likelihood(client_id, client_id.len()) == RequestLikelihood::Strong
+}
+
+/// Whether `bytes` reach to the end of the client id that they declare.
+pub(crate) fn has_whole_header(bytes: &[u8]) -> bool {
+    let Some((length, rest)) = bytes.get(CLIENT_ID_AT..).and_then(<[u8]>::split_first_chunk) else {
+        // The oldest header ends before the client id.
+        return bytes.len() >= CLIENT_ID_AT;
+    };
+    let has_no_client_id = request_api(bytes).is_some_and(|(key, version)| header::request_version(key, version) == 0);
+    has_no_client_id || usize::try_from(i16::from_be_bytes(*length)).unwrap_or(0) <= rest.len()
+}
+
+/// The requests that `input` may start with: one without a size prefix, and one after it.
+fn possible_requests(input: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let starts = [0, PREFIX_LENGTH].into_iter();
+    let contents = starts.filter_map(|start| input.get(start..));
+    contents.filter(|bytes| has_client_id(bytes) || request_length(bytes) == Some(bytes.len()))
+}
+
+/// Whether `input`, which may have a size prefix, starts with a request of a known API.
+pub(crate) fn starts_with_request(input: &[u8]) -> bool {
+    possible_requests(input).any(|bytes| {
+        let Some((key, version)) = request_api(bytes) else {
+            return false;
+        };
+        // The length of a batch or a number of topics also reads as Produce v0, but no partition follows it.
+        let is_chance = key == PRODUCE_REQUEST.key && !has_produced_partition(bytes, (key, version));
+        schema::api(key).is_some() && !is_chance
+    })
+}
+
+/// Whether `input`, which may have a size prefix, starts with a request that has a secret field.
+pub(crate) fn starts_with_secret_request(input: &[u8]) -> bool {
+    let mut apis = possible_requests(input).filter_map(request_api);
+    apis.any(|(key, _)| schema::api(key).is_some_and(|api| api.request.secret))
 }
 
 /// Whether `bytes` start like a request, which may be malformed or of an unknown API.

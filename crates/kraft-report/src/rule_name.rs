@@ -14,13 +14,15 @@ use kraft_protocol::schema::error_codes::ERROR_CODES;
 use super::scope::similar_names;
 
 /// The diagnostics of `decode()` that are neither faults nor rules.
-const DECODER_CHECKS: [&str; 6] = [
+const DECODER_CHECKS: [&str; 8] = [
+    "ambiguous_part",
     "limit",
     "missing_bytes",
     "not_a_message",
     "tree_cut",
     "unknown_api",
     "unknown_correlation_id",
+    "wrong_header_version",
 ];
 
 /// The name of a finding, a symptom or a check, such as `duplicate_registration`. `docs/rules.md` lists them.

@@ -157,3 +157,61 @@ fn real_exchanges_are_valid_with_and_without_size_prefixes() {
     }
     assert!(checked > 100, "only {checked} exchanges");
 }
+
+#[test]
+fn a_wrong_header_version_comes_first_if_the_other_one_fits_exactly() {
+    let api_versions = "0012 0003 00000001 0001 61 00 0261 0231 00";
+    let offset_fetch = "0009 0003 00000001 0001 61 000167 ffffffff";
+    for (messages, text) in [
+        (
+            &["0012 0003 00000001 0001 61 0261 0231 00"][..],
+            "v1, which has no tagged fields",
+        ),
+        (
+            &["0003 0001 00000001 0001 61 00 00000001 000174"],
+            "v2, which ends with tagged fields",
+        ),
+        (
+            &[api_versions, "00000001 00 0000 02 0003 0000 000c 00 00000000 00"],
+            "needs header v0",
+        ),
+        (
+            &[offset_fetch, "00000001 00 00000000 00000001 000174 00000000 0000"],
+            "needs header v0",
+        ),
+    ] {
+        let input: Vec<u8> = messages
+            .iter()
+            .flat_map(|hex| with_size_prefix(from_hex(hex)))
+            .collect();
+        let decoded = decode(&input);
+        let first = &decoded.messages[messages.len() - 1].diagnostics[0];
+        assert!(
+            first.rule == "wrong_header_version" && first.text.contains(text),
+            "{decoded}"
+        );
+        assert_eq!((decoded.validity, first.offset), (Validity::Malformed, 4));
+    }
+}
+
+#[test]
+fn one_byte_too_many_stays_valid_although_it_may_be_in_the_header() {
+    let decoder = Decoder::new().response_to("Heartbeat", 0).expect("the API exists");
+    let decoded = decoder.decode(&from_hex("00000007 00000001 0000 00"));
+    assert!(decoded.is_valid(), "{decoded}");
+    assert_eq!(rules(&decoded), ["wrong_header_version", "trailing_bytes"]);
+    assert_eq!(
+        rules(&decoder.decode(&from_hex("00000007 00000001 ffff 01"))),
+        ["trailing_bytes"]
+    );
+}
+
+#[test]
+fn without_a_size_prefix_a_request_needs_a_whole_header() {
+    let bytes = from_hex("0001 0000 0002 0006 6f72 6465");
+    assert_eq!(decode(&bytes).messages[0].kind, DecodedKind::Unknown);
+    assert_eq!(
+        Decoder::new().only_requests().decode(&bytes).messages[0].api,
+        Some("Fetch")
+    );
+}

@@ -9,6 +9,7 @@ mod files;
 mod hostile_memory;
 mod late_names;
 mod memory;
+mod parts;
 mod redact;
 mod resets;
 mod tcp;

@@ -10,6 +10,7 @@ mod find_coordinator;
 mod json;
 mod message;
 mod nested;
+mod part;
 mod pdu;
 mod plan;
 pub mod records;
@@ -27,4 +28,5 @@ pub use message::{
     CONSUMER_PROTOCOL_TYPE, METADATA_TOPIC, METADATA_TOPIC_ID, add_undecoded, check_batches, decode,
     decode_with_context,
 };
+pub use part::{decode_consumer_part, decode_lone_batches, decode_lone_record, decode_part_length};
 pub use pdu::{DecodedBody, decode_header_and_body, decode_size_prefix};

@@ -30,7 +30,7 @@ pub(super) const UNCOMPRESSED_SIZE: FieldId = BATCHES.id_of("RecordBatch.Uncompr
 /// Records that could not be decompressed.
 pub(crate) const COMPRESSED_RECORDS: FieldId = BATCHES.id_of("RecordBatch.Compressed");
 /// Bytes of a batch or record that are not decoded.
-pub(super) const REST: FieldId = BATCHES.id_of("RecordBatch.Rest");
+pub(crate) const REST: FieldId = BATCHES.id_of("RecordBatch.Rest");
 
 /// A record in a batch.
 /// One record of a batch.

@@ -109,7 +109,7 @@ impl BatchDecoder<'_, '_> {
 }
 
 /// The schema of a metadata record, or `None` if its type or version is unknown.
-fn metadata_record_spec(record_type: u32, version: u32) -> Option<&'static MessageSpec> {
+pub(super) fn metadata_record_spec(record_type: u32, version: u32) -> Option<&'static MessageSpec> {
     let message = schema::metadata_record(i16::try_from(record_type).ok()?)?;
     let version = i16::try_from(version).ok()?;
     if message.versions.contains(version) {

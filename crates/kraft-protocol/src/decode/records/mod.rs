@@ -22,6 +22,7 @@ mod header;
 pub(crate) mod layout;
 mod metadata;
 mod offsets;
+mod recognize;
 mod record;
 mod tally;
 
@@ -33,7 +34,7 @@ pub(crate) use self::cursor::take_legacy_message;
 pub use self::cursor::{BatchError, RawRecord, RecordCursor, RecordTime};
 pub(super) use self::decoder::BatchDecoder;
 pub use self::decoder::BatchOrigin;
-pub(crate) use self::fields::{BASE_OFFSET, COMPRESSED_RECORDS, CONTROL_TYPE, METADATA_TYPE, SET_RECORD_OFFSET};
+pub(crate) use self::fields::{BASE_OFFSET, COMPRESSED_RECORDS, CONTROL_TYPE, METADATA_TYPE, REST, SET_RECORD_OFFSET};
 pub use self::fields::{
     DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET_DELTA, RECORD, RECORD_BATCH, RECORD_HEADER_VALUE, RECORD_KEY,
     RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_ENTRY, SET_KEY, SET_VALUE,
@@ -42,5 +43,7 @@ pub use self::header::{BatchHeader, CompressedBatch, batch_checksums, batch_head
 pub(crate) use self::header::{RecordFields, take_record};
 pub use self::layout::{batch_size, may_start_batch};
 pub(super) use self::offsets::RecordOffsets;
+pub(super) use self::recognize::{MetadataRecognizer, may_contain_secret_record};
+pub use self::recognize::{batch_magic, record_size, starts_like_batch, starts_with_intact_batch};
 pub(crate) use self::tally::OffsetRange;
 pub use self::tally::RecordTally;

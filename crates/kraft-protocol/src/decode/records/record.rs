@@ -95,6 +95,33 @@ impl BatchDecoder<'_, '_> {
         Ok(())
     }
 
+    /// Decodes the remaining bytes as a record without its batch, so that its offset and its timestamp are unknown.
+    pub(crate) fn decode_lone_record(&mut self) {
+        let node = self.tape.open(fields::RECORD, self.reader.pos(), 0, 0);
+        let result = self.decode_lone_record_fields();
+        self.add_final_fault(result, true);
+        self.add_rest(fields::REST);
+        self.tape.close(node, self.reader.pos());
+    }
+
+    fn decode_lone_record_fields(&mut self) -> Result<(), StopReason> {
+        let length = self.decode_varint(fields::RECORD_LENGTH)?;
+        let left = self.reader.remaining();
+        let needs = u64::try_from(length).map_err(|_| invalid(BatchDefect::NegativeSize { size: length }))?;
+        if needs > u64::from(left) {
+            let fault = Fault::Truncated { needs, left };
+            self.tape.add_fault(fields::RECORD, self.reader.pos(), left, fault);
+        }
+        self.with_limit(left.min(length as u32), |decoder| {
+            decoder.decode_int(fields::RECORD_ATTRIBUTES, i8::from_be_bytes)?;
+            decoder.decode_varlong(fields::TIMESTAMP_DELTA)?;
+            decoder.decode_varint(fields::OFFSET_DELTA)?;
+            decoder.decode_key(false)?;
+            decoder.decode_value(None)?;
+            decoder.decode_headers()
+        })
+    }
+
     fn decode_record_body(&mut self, batch: &BatchInfo, index: u32) -> Result<(), StopReason> {
         self.decode_int(fields::RECORD_ATTRIBUTES, i8::from_be_bytes)?;
 
