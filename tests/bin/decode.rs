@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use kraft_testing::batches::{batch, record};
 use kraft_testing::samples::{REQUEST, RESPONSE, request_tree, response_tree};
 use kraft_testing::wire::{from_hex, with_size_prefix};
 
@@ -220,4 +221,32 @@ fn the_output_of_tcpdump_is_read_with_its_summary_lines() {
 ";
     let outcome = run(&[], dump);
     assert_eq!((outcome.status, outcome.stdout), (0, run(&[SMALL], "").stdout));
+}
+
+#[test]
+fn options_name_the_part_and_the_notation() {
+    let both = "[0, 1, 0, 0, 0, 1, 0, 1, 61, 0, 0, 0, 0, 0, 0, 0, 0]";
+    assert!(run(&[both], "").stderr.contains("add --notation hex"));
+    let guessed = run(&["--notation", "hex", both], "");
+    assert!(
+        guessed.stdout.starts_with("Subscription [0x0000, 17B]\n"),
+        "{guessed:?}"
+    );
+    assert!(guessed.stdout.contains("add --part assignment"), "{guessed:?}");
+
+    let named = run(&["--notation", "hex", "--part", "assignment", "--json", both], "");
+    let json: serde_json::Value = serde_json::from_str(&named.stdout).expect("the output is JSON");
+    assert_eq!((named.status, named.stderr.as_str()), (0, ""));
+    assert_eq!(json["messages"][0]["kind"], "assignment");
+    assert!(run(&["--notation", "raw"], "00").stdout.contains("[0x0000, 2B]"));
+}
+
+#[test]
+fn the_exit_status_of_batches_tells_damaged_from_cut() {
+    let mut bytes = batch(0, 0, &[record(0, b"first order")]);
+    let whole = run(&[], &bytes);
+    assert!(whole.status == 0 && whole.stdout.contains("first order"), "{whole:?}");
+    assert_eq!(run(&[], &bytes[..70]).status, 3);
+    bytes[17] ^= 1;
+    assert_eq!(run(&[], &bytes).status, 1);
 }

@@ -5,16 +5,18 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use etherparse::{SlicedPacket, TcpSlice, TransportSlice};
-use kraft_capture::Decoder;
+use kraft_capture::{Decoder, MessagePart};
 use kraft_export::{Decoded, Validity};
 
 use crate::arguments::DecodeArguments;
 use crate::exit_status::{EXIT_INCOMPLETE, EXIT_PROBLEMS};
 use crate::export::Output;
 use crate::files::is_stdin;
-use crate::hex::{self, MAX_INPUT_BYTES};
 use crate::messages::{open, print_message};
+use crate::paste::{self, Notation};
 
+/// The maximum size of an input in bytes. The dump of Kafka's largest request by `xxd` fits.
+const MAX_INPUT_BYTES: usize = 512 << 20;
 /// The first bytes of pcap files in both byte orders and resolutions, and of pcapng files.
 const CAPTURE_MAGICS: [u32; 5] = [0xa1b2_c3d4, 0xd4c3_b2a1, 0xa1b2_3c4d, 0x4d3c_b2a1, 0x0a0d_0d0a];
 /// The lengths of the headers before IP: none, loopback, Ethernet, Linux's cooked v1, Ethernet with a VLAN, cooked v2.
@@ -26,7 +28,7 @@ const LINK_HEADER_LENGTHS: [usize; 6] = [0, 4, 14, 16, 18, 20];
 /// If the API is unknown, or the input cannot be read, is empty or is not hex.
 pub(crate) fn run(arguments: &DecodeArguments) -> io::Result<ExitCode> {
     let decoder = configure_decoder(arguments)?;
-    let bytes = read_inputs(&arguments.inputs)?;
+    let bytes = read_inputs(&arguments.inputs, arguments.notation)?;
     if bytes.is_empty() {
         return Err(io::Error::other(
             "The input has no bytes to decode. Give hex, a file, or a pipe",
@@ -54,6 +56,14 @@ fn configure_decoder(arguments: &DecodeArguments) -> io::Result<Decoder> {
     if arguments.request {
         decoder = decoder.only_requests();
     }
+    if let Some(part) = &arguments.part {
+        decoder = decoder.part(match part.as_str() {
+            "records" => MessagePart::Records,
+            "subscription" => MessagePart::Subscription,
+            "assignment" => MessagePart::Assignment,
+            _ => MessagePart::Batches,
+        });
+    }
     if let (Some(api), Some(version)) = (&arguments.api, arguments.api_version) {
         decoder = decoder.response_to(api, version)?;
     }
@@ -70,30 +80,35 @@ fn print(decoded: &Decoded, as_json: bool) -> io::Result<()> {
     out.flush()
 }
 
-fn read_inputs(inputs: &[PathBuf]) -> io::Result<Vec<u8>> {
+fn read_inputs(inputs: &[PathBuf], notation: Option<Notation>) -> io::Result<Vec<u8>> {
     if inputs.is_empty() {
-        return read_input(Path::new("-"), 1);
+        return read_input(Path::new("-"), 1, notation);
     }
     let mut bytes = Vec::new();
     for (number, input) in (1..).zip(inputs) {
-        bytes.extend(read_input(input, number)?);
+        bytes.extend(read_input(input, number, notation)?);
     }
     Ok(bytes)
 }
 
 /// Reads one input argument: as a file if one with that name exists, and otherwise as hex. `number` is the position of
 /// the argument, for error messages.
-fn read_input(input: &Path, number: usize) -> io::Result<Vec<u8>> {
+fn read_input(input: &Path, number: usize, notation: Option<Notation>) -> io::Result<Vec<u8>> {
     if is_stdin(input) {
         if io::stdin().is_terminal() {
             let end = if cfg!(windows) { "Ctrl+Z and Enter" } else { "Ctrl+D" };
             print_message(format_args!("Paste hex, then press {end} on an empty line"));
         }
-        return read_stream("The standard input", io::stdin());
+        return read_stream("The standard input", io::stdin(), notation);
     }
     let text = input.to_string_lossy();
     if input.exists() {
-        return read_stream(&text, open(input)?);
+        return read_stream(&text, open(input)?, notation);
+    }
+    if notation == Some(Notation::Raw) {
+        return Err(io::Error::other(format!(
+            "Argument {number} is no file, which --notation raw needs"
+        )));
     }
     // The error only quotes an argument that looks like a path. Any other argument may be hex with a password in it.
     let is_like_path = text.len() < 200 && text.contains(['.', '/']) && !text.contains(char::is_whitespace);
@@ -102,10 +117,10 @@ fn read_input(input: &Path, number: usize) -> io::Result<Vec<u8>> {
     } else {
         format!("Argument {number}")
     };
-    parse_hex(&text).map_err(|error| io::Error::other(format!("{name} is neither a file nor hex: {error}")))
+    parse_text(&text, notation).map_err(|error| io::Error::other(format!("{name} is neither a file nor hex: {error}")))
 }
 
-fn read_stream(name: &str, stream: impl Read) -> io::Result<Vec<u8>> {
+fn read_stream(name: &str, stream: impl Read, notation: Option<Notation>) -> io::Result<Vec<u8>> {
     let fail = |text: String| io::Error::other(format!("{name} {text}"));
     let mut content = Vec::new();
     let result = stream.take(MAX_INPUT_BYTES as u64 + 1).read_to_end(&mut content);
@@ -116,6 +131,9 @@ fn read_stream(name: &str, stream: impl Read) -> io::Result<Vec<u8>> {
             MAX_INPUT_BYTES >> 20
         )));
     }
+    if notation == Some(Notation::Raw) {
+        return Ok(content);
+    }
     let magic = content.first_chunk().copied().map(u32::from_be_bytes);
     if magic.is_some_and(|magic| CAPTURE_MAGICS.contains(&magic)) {
         return Err(fail(
@@ -125,18 +143,23 @@ fn read_stream(name: &str, stream: impl Read) -> io::Result<Vec<u8>> {
 
     // Text has no zero bytes. A message has them in its size or its API key, and nearly always in its correlation id.
     let (text, ..) = encoding_rs::UTF_8.decode(&content);
-    if text.contains('\0') {
+    if notation.is_none() && text.contains('\0') {
         return Ok(content);
     }
-    parse_hex(&text).map_err(|error| fail(format!("is not hex: {error}")))
+    parse_text(&text, notation).map_err(|error| fail(format!("is not hex: {error}")))
 }
 
-/// Converts hex to bytes. Of a dump of whole packets, only the TCP payload of the first connection with data is kept.
-fn parse_hex(text: &str) -> Result<Vec<u8>, String> {
+/// Converts text to bytes. Of a dump of whole packets, only the TCP payload of the first connection with data is kept.
+fn parse_text(text: &str, notation: Option<Notation>) -> Result<Vec<u8>, String> {
+    let paste = paste::parse(text, notation)?;
+    for note in &paste.notes {
+        print_message(note);
+    }
+
     let mut bytes = Vec::new();
     let mut first_ports = None;
     let mut has_other_connections = false;
-    for block in hex::parse(text)? {
+    for block in paste.blocks {
         let Some(tcp) = tcp_segment(&block) else {
             bytes.extend(&block);
             continue;
