@@ -190,6 +190,8 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
         'kraftshark;decode' {
             [CompletionResult]::new('--api', '--api', [CompletionResultType]::ParameterName, 'The API of a response whose request is not in the input: a name such as Metadata, or an API key')
             [CompletionResult]::new('--api-version', '--api-version', [CompletionResultType]::ParameterName, 'The API version of a response whose request is not in the input')
+            [CompletionResult]::new('--part', '--part', [CompletionResultType]::ParameterName, 'Decode the input as this part of a message. By default, this is detected')
+            [CompletionResult]::new('--notation', '--notation', [CompletionResultType]::ParameterName, 'How the bytes are written. By default, this is detected')
             [CompletionResult]::new('--request', '--request', [CompletionResultType]::ParameterName, 'Decode every message as a request, even if it is too broken to look like one')
             [CompletionResult]::new('--size-prefix', '--size-prefix', [CompletionResultType]::ParameterName, 'Each message starts with a 4-byte size prefix. By default, this is detected')
             [CompletionResult]::new('--no-size-prefix', '--no-size-prefix', [CompletionResultType]::ParameterName, 'The messages have no size prefix, and start with the request or response header')

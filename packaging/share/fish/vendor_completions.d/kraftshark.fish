@@ -206,6 +206,18 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l no-ver
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l api -d 'The API of a response whose request is not in the input: a name such as Metadata, or an API key' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l api-version -d 'The API version of a response whose request is not in the input' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l part -d 'Decode the input as this part of a message. By default, this is detected' -r -f -a "batches\t''
+records\t''
+subscription\t''
+assignment\t''"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l notation -d 'How the bytes are written. By default, this is detected' -r -f -a "raw\t'The bytes themselves, not text'
+hex\t'Hex digits without offsets, or a list of hex numbers'
+decimal\t'A list of decimal numbers'
+dump\t'A hex dump with offsets, whose bytes are in order'
+swapped\t'A dump of little-endian words, as from hexdump without -C'
+c\t'A string in which \\012 is one byte in octal, as in C, Go and Python'
+rust\t'A string in which \\012 is a zero byte and two digits'
+latin1\t'A string in which each character is one byte, not UTF-8'"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l request -d 'Decode every message as a request, even if it is too broken to look like one'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l size-prefix -d 'Each message starts with a 4-byte size prefix. By default, this is detected'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l no-size-prefix -d 'The messages have no size prefix, and start with the request or response header'
