@@ -43,7 +43,8 @@ fn advice_if_empty(arguments: &RecordsArguments) -> Option<&'static str> {
             "No record has this key and matches all other options. If the keys are not text, add --key-type or --schemas, \
              or write them as --list shows them"
         }
-        _ if !arguments.key.is_empty() || !arguments.header.is_empty() => "No record matches all options",
+        _ if !arguments.key.is_empty() => "No record has this key with this type and matches all other options",
+        _ if !arguments.header.is_empty() => "No record matches all options",
         _ if has_time_range(&arguments.input) => "No record in the selected time matches all options",
         [] => return None,
         _ if !arguments.input.client.is_empty() => "No record matches both --topic and --client",

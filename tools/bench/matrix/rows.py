@@ -117,7 +117,8 @@ def selections() -> Iterator[Row]:
             yield command_row(load, f"records {options}", everything)
     with_schemas = {"records --schemas": RECORDS_WITH_SCHEMAS}
     for options in ["--list", "--key none"]:
-        yield Row("avro", f"records --schemas {options}", kraftshark("records --schemas {schemas} " + options), with_schemas)
+        command = kraftshark("records --schemas {schemas} " + options)
+        yield Row("avro", f"records --schemas {options}", command, with_schemas)
     yield command_row("json", "records --key-type long --key 42", everything)
     yield command_row("broker", "--since 10s --until=-10s", REPORT | EDITCAP)
 

@@ -15,6 +15,10 @@ use serde_json::Value as Json;
 use super::datum::{DatumExport, DiscardBudget, RecordContent, may_have_schema};
 use super::record::{Record, RecordDirection, RecordStatus};
 
+/// How a null key or value is shown.
+pub(super) const NULL: &str = "(null)";
+/// How a key or value without bytes is shown.
+pub(super) const EMPTY: &str = "(empty)";
 /// The bytes of text that are shown of a key. Most keys are whole, so that they can be copied into a search.
 const MAX_KEY_LEN: usize = 200;
 /// The bytes of text that are shown of a value.
@@ -166,7 +170,7 @@ fn write_content(
         return;
     }
     match value {
-        Value::Bytes(bytes) if bytes.is_empty() => out.push_str("(empty)"),
+        Value::Bytes(bytes) if bytes.is_empty() => out.push_str(EMPTY),
         Value::Bytes(bytes)
             if as_printable_text(truncate_utf8(bytes, max_len)).is_some_and(|text| !text.is_empty()) =>
         {
@@ -174,7 +178,7 @@ fn write_content(
         }
         Value::Bytes(bytes) => write_hex_start(bytes, max_len, out),
         Value::Hidden => out.push_str("(hidden)"),
-        _ => out.push_str("(null)"),
+        _ => out.push_str(NULL),
     }
 }
 

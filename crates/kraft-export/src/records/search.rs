@@ -5,10 +5,12 @@ use std::io;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use foldhash::HashSet;
+use kraft_protocol::object_tree::Value;
 use serde_json::Value as Json;
 
 use super::datum::{DatumExport, DiscardBudget, may_have_schema};
 use super::filter::RecordFilter;
+use super::list::{EMPTY, NULL};
 use super::plain::PlainType;
 use super::record::Record;
 
@@ -17,6 +19,8 @@ use super::record::Record;
 pub(super) struct RecordSearch {
     keys: HashSet<Vec<u8>>,
     decoded_keys: Vec<Json>,
+    wants_null_key: bool,
+    key_type: Option<PlainType>,
     /// The values for each name.
     headers: BTreeMap<String, Vec<Vec<u8>>>,
 }
@@ -27,42 +31,47 @@ impl RecordSearch {
     /// # Errors
     /// [`io::ErrorKind::InvalidInput`] if a key cannot be of the `key_type`.
     pub(super) fn new(filter: &RecordFilter, key_type: Option<PlainType>) -> io::Result<RecordSearch> {
-        let mut search = RecordSearch::default();
+        let mut search = RecordSearch {
+            key_type,
+            ..RecordSearch::default()
+        };
         for key in &filter.keys {
-            search.add_key(key, key_type)?;
+            search.add_key(key)?;
         }
         for (name, value) in &filter.headers {
             let values = search.headers.entry(name.clone()).or_default();
             values.push(value.clone());
-            values.extend(parse_hex(value));
+            values.extend(parse_bytes(value));
         }
         Ok(search)
     }
 
-    fn add_key(&mut self, key: &[u8], key_type: Option<PlainType>) -> io::Result<()> {
-        let from_hex = parse_hex(key);
-        let Some(key_type) = key_type else {
+    fn add_key(&mut self, key: &[u8]) -> io::Result<()> {
+        let is_null = key == NULL.as_bytes();
+        self.wants_null_key |= is_null;
+        let bytes = parse_bytes(key);
+        let Some(key_type) = self.key_type else {
             self.keys.insert(key.to_vec());
-            self.keys.extend(from_hex);
+            self.keys.extend(bytes);
             self.decoded_keys.extend(std::str::from_utf8(key).map(Json::from));
             self.decoded_keys.extend(serde_json::from_slice::<Json>(key));
             return Ok(());
         };
         let text = String::from_utf8_lossy(key);
         let decoded = key_type.parse(&text);
-        if decoded.is_none() && from_hex.is_none() {
+        if decoded.is_none() && bytes.is_none() && !is_null {
             let message = format!("The key {text:?} is not {key_type}");
             return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
         }
-        self.keys.extend(from_hex);
+        self.keys.extend(bytes);
         self.decoded_keys.extend(decoded);
         Ok(())
     }
 
-    /// Whether a record is wanted. A key that cannot be decoded is counted, because it may be a wanted one.
+    /// Whether a record is wanted. A key whose schema fails is counted, because it may be a wanted one.
     #[inline]
     pub(super) fn selects(&self, record: &Record, decoder: &mut DatumExport, budget: &mut DiscardBudget) -> bool {
-        let wants_any_key = self.keys.is_empty() && self.decoded_keys.is_empty();
+        let wants_any_key = self.keys.is_empty() && self.decoded_keys.is_empty() && !self.wants_null_key;
         self.has_headers(record) && (wants_any_key || self.has_key(record, decoder, budget))
     }
 
@@ -75,12 +84,18 @@ impl RecordSearch {
     }
 
     fn has_key(&self, record: &Record, decoder: &mut DatumExport, budget: &mut DiscardBudget) -> bool {
-        if record.key.as_bytes().is_some_and(|key| self.keys.contains(key)) {
+        let Some(bytes) = record.key.as_bytes() else {
+            return self.wants_null_key && record.key == Value::Null;
+        };
+        if self.keys.contains(bytes) {
             return true;
         }
         let is_wanted = |key: &Json| self.decoded_keys.contains(key);
         if !may_have_schema(record) {
             return record.key_decoded.as_ref().is_some_and(is_wanted);
+        }
+        if let Some(key_type) = self.key_type {
+            return key_type.decode(bytes).as_ref().is_some_and(is_wanted);
         }
         let mut is_found = false;
         decoder.decode(record, true, budget, |content, _| {
@@ -90,8 +105,11 @@ impl RecordSearch {
     }
 }
 
-/// The bytes of a text such as `0x00ff`.
-fn parse_hex(text: &[u8]) -> Option<Vec<u8>> {
+/// The bytes that the list shows as `0x00ff` or as `(empty)`.
+fn parse_bytes(text: &[u8]) -> Option<Vec<u8>> {
+    if text == EMPTY.as_bytes() {
+        return Some(Vec::new());
+    }
     let digits = text.strip_prefix(b"0x").filter(|digits| !digits.is_empty())?;
     HEXLOWER_PERMISSIVE.decode(digits).ok()
 }

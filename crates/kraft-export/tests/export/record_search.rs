@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 
 use kraft_capture::Reader;
 use kraft_export::{PlainType, Record};
-use kraft_testing::batches::{batch, record_with_header};
+use kraft_testing::batches::{batch, record, record_with_header};
 use kraft_testing::files::in_repository;
 use kraft_testing::sessions::{Export, Session, parse_lines};
 use serde_json::{Value as Json, json};
@@ -43,6 +43,8 @@ fn a_key_or_header_is_text_or_hex_and_must_match_whole() {
         ("0x00FF", &[2]),
         ("0x61", &[0]),
         ("", &[4]),
+        ("(empty)", &[4]),
+        ("(null)", &[]),
         ("0x", &[6]),
         ("b", &[]),
     ] {
@@ -129,8 +131,25 @@ fn what_does_not_fit_the_type_is_reported() {
         "{export:?}"
     );
 
+    let search = Export::of(reader(&capture).key_type(PlainType::Long).key("42"));
+    assert_eq!(
+        (search.records.len(), search.not_read.len()),
+        (1, 0),
+        "no other key can be the long 42"
+    );
+
     for key in ["4x", "3000000000"] {
         let error = reader(&capture).key_type(PlainType::Int).key(key).records().err();
         assert_eq!(error.map(|error| error.kind()), Some(ErrorKind::InvalidInput));
     }
+}
+
+#[test]
+fn a_null_key_is_found_as_the_list_shows_it() {
+    let mut session = Session::new();
+    session.produce(batch(0, 0, &[record_with_header(0, b"", b"a", b""), record(1, b"b")]));
+    session.acknowledge(0);
+    let capture = session.capture.finish();
+    assert_eq!(offsets(reader(&capture).key("(null)")), [1]);
+    assert_eq!(offsets(reader(&capture).key("(null)").key_type(PlainType::Int)), [1]);
 }
