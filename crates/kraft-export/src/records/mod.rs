@@ -11,7 +11,8 @@
 //! outcome of transactions, and unread.rs counts what cannot be exported. For `--list`, time_order.rs comes before the queue,
 //! and list.rs writes the lines, with the delays of first_sends.rs.
 //!
-//! Batches stay as they are on the wire until their records are asked for, so a compressed one takes no more memory.
+//! Batches stay as they are on the wire until their records are asked for, so a compressed one takes no more memory. reserve.rs
+//! bounds what is decompressed in vain.
 
 mod datum;
 pub(crate) mod export;
@@ -23,6 +24,7 @@ mod list;
 pub(crate) mod plain;
 mod queue;
 pub(crate) mod record;
+mod reserve;
 mod search;
 mod time_order;
 pub(crate) mod transactions;

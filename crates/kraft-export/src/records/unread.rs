@@ -17,6 +17,9 @@ pub(super) struct UnreadRecords {
     /// The Produce requests and Fetch responses that are cut, malformed, or of an unknown version.
     pub(super) messages: Option<(u64, u32)>,
 
+    /// The Produce requests that could not wait for their responses.
+    pub(super) given_up: Option<(u64, u32)>,
+
     malformed_batches: Option<(u64, u32)>,
     oversized_messages: Option<(u64, u32)>,
     /// The placeholders of the topic ids that the filter has rejected without knowing their names.
@@ -52,6 +55,12 @@ impl UnreadRecords {
                 ["A record batch", "record batches"],
                 "could not be decoded, so records are missing",
                 OPEN_FRAME,
+            ),
+            describe_undecoded(
+                self.given_up,
+                ["A Produce request", "Produce requests"],
+                "could not wait for a response, because 1.5 GB of them were waiting. Such records are shown as unacknowledged",
+                "Select fewer topics or clients",
             ),
             describe_oversized_messages(self.oversized_messages),
             filter.topics.describe_skipped(&self.skipped_ids, state.topic_names()),

@@ -116,23 +116,56 @@ fn a_produced_record_is_unacknowledged_after_a_close_and_at_the_end() {
 }
 
 #[test]
-fn the_oldest_request_is_given_up_when_64_mb_wait() {
+fn large_requests_wait_for_their_responses() {
     let mut session = Session::new();
     let large = batch(0, 0, &[record(0, &vec![b'x'; 33_000_000])]);
     session.produce(large.clone());
     session.produce(large);
     session.send(End::Server, &produce::result(PRODUCE_VERSION, 1, 0, 5));
     session.acknowledge(6);
-    let outcomes: Vec<_> = session
-        .export()
-        .records
-        .iter()
-        .map(|record| (record.offset, record.status))
-        .collect();
-    assert_eq!(
-        outcomes,
-        [(None, RecordStatus::Unacknowledged), (Some(6), RecordStatus::Ok)]
-    );
+    let offsets = Vec::from_iter(session.export().records.iter().map(|record| record.offset));
+    assert_eq!(offsets, [Some(5), Some(6)]);
+}
+
+/// A batch with this many records of 100 kB, which compresses more than 1,000 to 1.
+fn load_test_batch(count: i32) -> Vec<u8> {
+    let records = Vec::from_iter((0..count).flat_map(|delta| record(delta, &[b'x'; 100_000])));
+    batch_with_payload(
+        0,
+        4,
+        count,
+        &zstd::encode_all(&records[..], 1).expect("memory can be written"),
+    )
+}
+
+#[test]
+#[ignore = "slow"]
+fn any_batch_up_to_the_limit_is_exported_whatever_its_ratio() {
+    let count_and_unread = |session: Session| {
+        let capture = session.capture.finish();
+        let reader = Reader::new().stream("", &capture[..]).allow_incomplete();
+        let mut records = reader.records().expect("it is a capture");
+        (records.by_ref().count(), records.not_read().len())
+    };
+    let [small, largest, too_large] = [10, 2680, 2690].map(load_test_batch);
+
+    let mut session = Session::new();
+    for batch in [&largest, &small, &largest] {
+        session.produce(batch.clone());
+        session.acknowledge(0);
+    }
+    // Each response starts with records that the consumer has not asked for.
+    for _ in 0..1000 {
+        session.fetch(5, small.clone());
+    }
+    assert_eq!(count_and_unread(session), (2680 + 10 + 2680 + 5000, 0));
+
+    let mut session = Session::new();
+    for batch in [too_large, small] {
+        session.produce(batch);
+        session.acknowledge(0);
+    }
+    assert_eq!(count_and_unread(session), (10, 1));
 }
 
 #[test]

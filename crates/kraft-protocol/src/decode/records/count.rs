@@ -6,6 +6,7 @@ use super::cursor::RecordCursor;
 use super::header::BatchHeader;
 use super::layout::{CODEC_BITS, MAGIC_AT, RECORDS_AT, batch_size};
 use crate::bytes::WorkBudget;
+use crate::decode::compression::MAX_BATCH_SIZE;
 
 /// The offsets that a client wants, as sorted ranges that do not overlap. A broker sends whole batches, so a client
 /// discards the records before its fetch offset, and a share consumer those that it has not acquired.
@@ -89,7 +90,9 @@ fn count_overlap(offsets: Range<i64>, wanted: &WantedOffsets) -> u64 {
 
 fn count_one_by_one(batch: &[u8], wanted: &WantedOffsets) -> Option<u32> {
     let mut cursor = RecordCursor::default();
-    cursor.open(batch, &mut WorkBudget::of_message(batch.len())).ok()?;
+    let mut budget = WorkBudget::of_message(batch.len());
+    budget.bytes = budget.bytes.min(MAX_BATCH_SIZE);
+    cursor.open(batch, &mut budget).ok()?;
     let mut count = 0;
     while let Some(record) = cursor.next_record() {
         let offset = record.ok()?.offset;

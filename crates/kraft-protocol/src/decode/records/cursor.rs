@@ -5,7 +5,7 @@ use super::header::{BatchHeader, RecordFields, take_record};
 use super::layout::{ATTRIBUTES_AT, CODEC_BITS, LOG_APPEND_TIME_BIT, MAGIC_AT, RECORDS_AT, batch_size, bytes_at};
 use super::offsets::RecordOffsets;
 use crate::bytes::WorkBudget;
-use crate::decode::compression::{Codec, DecompressOutcome, MAX_BATCH_SIZE, decompress};
+use crate::decode::compression::{Codec, DecompressOutcome, decompress};
 
 /// The position of the attributes in a message of magic 0 or 1.
 const LEGACY_ATTRIBUTES_AT: usize = MAGIC_AT + 1;
@@ -69,6 +69,14 @@ pub struct RecordCursor {
 }
 
 impl RecordCursor {
+    /// The maximum size of a decompressed batch in bytes, whatever the budget.
+    pub const MAX_BATCH_SIZE: usize = 256 << 20;
+
+    /// The number of decompressed bytes of the current batch that were read so far.
+    pub const fn position(&self) -> usize {
+        self.position
+    }
+
     /// Moves to the first record of a complete batch, or of a message of magic 0 or 1. Decompression is subtracted
     /// from `budget`.
     ///
@@ -142,7 +150,14 @@ impl RecordCursor {
             return Ok(());
         }
         let codec = Codec::from_attributes(attributes as u16).ok_or(BatchError::Malformed)?;
-        match decompress(codec, records, is_legacy, MAX_BATCH_SIZE, budget, &mut self.buffer) {
+        match decompress(
+            codec,
+            records,
+            is_legacy,
+            RecordCursor::MAX_BATCH_SIZE,
+            budget,
+            &mut self.buffer,
+        ) {
             DecompressOutcome::Complete => Ok(()),
             DecompressOutcome::LimitReached => Err(BatchError::TooLarge),
             DecompressOutcome::Corrupt => Err(BatchError::Malformed),
