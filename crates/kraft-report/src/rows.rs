@@ -1,6 +1,7 @@
 //! The building blocks of tables: the definition of a section, keyed rows, and the context in which they are rendered.
 
 use std::borrow::Borrow;
+use std::cmp::Reverse;
 use std::fmt::Write;
 use std::hash::{BuildHasher, Hash};
 
@@ -10,7 +11,9 @@ use hashlink::LinkedHashMap;
 use hashlink::linked_hash_map::RawEntryMut;
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{Argument, Diagnosis, EntryGroup, FailedConnections, JudgedEpisode, Status};
-use kraft_protocol::util::{BoundedMap, Endpoint, Name, OrderBy, RedactableText, TextSink, TimeDelta, Timestamp};
+use kraft_protocol::util::{
+    BoundedMap, Endpoint, Name, OrderBy, RedactableText, TextSink, TimeDelta, Timestamp, scale,
+};
 use kraft_state::State;
 use kraft_state::facts::ClientKey;
 
@@ -22,8 +25,10 @@ use super::scope::{Labels, Scope};
 use super::section::{ColumnInfo, InOverview, Shown, TableSection};
 use super::selection::Selection;
 
-/// The maximum number of rows in a section.
+/// The maximum number of rows that a section shows.
 pub(crate) const MAX_ROWS: usize = 11_000;
+/// The maximum number of rows that are counted. Which of them are shown is only known at the end.
+const MAX_COUNTED_ROWS: usize = scale::PARTITIONS;
 /// The maximum number of cells in all lists of a section. A list that no longer fits becomes an unknown cell, because
 /// lists are never truncated.
 const MAX_NESTED_CELLS: usize = 250_000;
@@ -98,12 +103,19 @@ pub(crate) trait Row: Sized + 'static {
     const SUBMENU: Option<Submenu> = None;
     /// What the overview shows of the section.
     const OVERVIEW: InOverview = InOverview::LONG;
+    /// The maximum number of rows that are shown.
+    const MAX_SHOWN: usize = MAX_ROWS;
     /// The columns, in the order of their keys in JSON.
     const COLUMNS: &'static [Column<Self>];
 
     /// The thing whose entries in the report belong to this row. `None` if the row has no status.
     fn owner(&self, _: &State) -> Option<RowOwner> {
         None
+    }
+
+    /// How busy the row is, in any unit. If there are too many rows, the busiest ones are shown.
+    fn activity(&self) -> i64 {
+        0
     }
 
     /// The client, the group and the topic by which a narrowed report selects this row. Without any, it always stays.
@@ -116,7 +128,7 @@ pub(crate) trait Row: Sized + 'static {
 ///
 /// New rows are omitted if there are already `MAX`. An omitted row never comes back, because its counts would be wrong.
 #[derive(Debug)]
-pub(crate) struct CountedRows<K, R, const MAX: usize = MAX_ROWS> {
+pub(crate) struct CountedRows<K, R, const MAX: usize = MAX_COUNTED_ROWS> {
     rows: LinkedHashMap<K, R, RandomState>,
     /// The hashes of the keys of the omitted rows, up to [`MAX_OMITTED_ROWS`].
     omitted: HashSet<u64>,
@@ -285,6 +297,11 @@ impl<'a> TableContext<'a> {
         filter.compact()
     }
 
+    /// Whether something with these labels is wanted.
+    pub(crate) fn selects(&self, labels: Labels) -> bool {
+        self.scope.is_none_or(|scope| scope.contains(labels))
+    }
+
     /// Whether a row has the state of a group that has turned out to be two groups in different clusters.
     fn is_of_mixed_group(&self, row: &impl Row) -> bool {
         match row.owner(self.state) {
@@ -295,8 +312,8 @@ impl<'a> TableContext<'a> {
         }
     }
 
-    /// Renders up to [`MAX_ROWS`] rows, and prefers those with an entry in the report. `omitted_rows` is the number of
-    /// further rows.
+    /// Renders up to [`Row::MAX_SHOWN`] of the rows in the scope. It prefers those with an entry in the report, and then the
+    /// busiest ones. `omitted_rows` is the number of further rows.
     pub(crate) fn section<R: Row>(
         &self,
         rows: impl IntoIterator<Item = impl Borrow<R>>,
@@ -307,10 +324,13 @@ impl<'a> TableContext<'a> {
         if let Some(scope) = self.scope {
             rows.retain(|row| scope.contains(row.borrow().labels(self.state)));
         }
-        let surplus = rows.len().saturating_sub(MAX_ROWS);
+        let surplus = rows.len().saturating_sub(R::MAX_SHOWN);
         if surplus > 0 {
-            rows.order_by(|row| self.entry_of(row.borrow()).map_or(Status::Ok, |entry| entry.status));
-            rows.truncate(MAX_ROWS);
+            rows.order_by(|row| {
+                let status = self.entry_of(row.borrow()).map_or(Status::Ok, |entry| entry.status);
+                (status, Reverse(row.borrow().activity()))
+            });
+            rows.truncate(R::MAX_SHOWN);
             rows.shrink_to_fit();
         }
 

@@ -157,5 +157,5 @@ impl TableSection {
 /// The line below a section that lacks this many rows.
 pub fn omitted_rows_text(count: u64) -> String {
     let rows = if count == 1 { "row exceeds" } else { "rows exceed" };
-    format!("{count} more {rows} the limit. Use a filter, or split the capture with editcap")
+    format!("{count} more {rows} the limit. To see others, select a client, group or topic, or use a display filter")
 }

@@ -3,8 +3,9 @@
 use std::io::{self, Read};
 use std::time::Duration;
 
-use kraft_capture::{Reader, report_from};
-use kraft_report::{NotReadReason, Report, Verdict};
+use kraft_capture::{ReadStep, Reader, report_from};
+use kraft_protocol::util::scale;
+use kraft_report::{Narrowing, NotReadReason, Report, Verdict};
 use kraft_testing::capture_writer::{CaptureWriter, Connection, End};
 use kraft_testing::encapsulation::{fragments, gre};
 use kraft_testing::frames::pcap;
@@ -126,9 +127,15 @@ fn closed_connections_are_evicted_silently() {
 
 #[test]
 #[ignore = "slow"]
-fn a_pending_request_is_not_evicted_among_idle_connections() {
-    let (report, _) = measure_rounds(40_000, |capture, number| {
-        let mut connection = capture.open(20_000 + number as u16, if number == 0 { 9092 } else { 19092 });
+fn idle_connections_beyond_the_limit_still_count_as_open_and_spare_a_pending_request() {
+    const CONNECTIONS: u32 = scale::PARTICIPANTS as u32 + 40_000;
+    let (report, _) = measure_rounds(CONNECTIONS, |capture, number| {
+        let server_port = if number == 0 {
+            9092
+        } else {
+            19_092 + (number / 40_000) as u16
+        };
+        let mut connection = capture.open(20_000 + (number % 40_000) as u16, server_port);
         capture.send(&mut connection, End::Client, &request(1));
         capture.send(&mut connection, End::Server, &response(1, 0));
         if number == 0 {
@@ -141,6 +148,11 @@ fn a_pending_request_is_not_evicted_among_idle_connections() {
         (&*problem.rule, problem.first_frame, report.not_read.len()),
         ("no_response", 6, 0)
     );
+    let max_open: i64 = report.tables["clients"][0]["max_open"]
+        .to_string()
+        .parse()
+        .expect("it is counted");
+    assert!(max_open > i64::from(CONNECTIONS) * 99 / 100, "{max_open}");
 }
 
 #[test]
@@ -161,25 +173,48 @@ fn the_number_of_pending_requests_is_limited() {
     assert!(megabytes < 64, "{megabytes} MB");
 }
 
-#[test]
-fn incomplete_large_messages_are_evicted_and_the_report_says_so() {
+/// The report and the memory for requests of 9 MB that are all in transit at the same time.
+fn measure_overlapping(count: u32) -> (Report, u64) {
     const SEGMENT: usize = 60_000;
     const SEGMENTS: u32 = 150;
     let mut connections = Vec::new();
     let mut first = [&(SEGMENT as u32 * SEGMENTS - 4).to_be_bytes(), &request(1)[4..]].concat();
     first.resize(SEGMENT, 0);
-    let (report, megabytes) = measure_rounds(40 * SEGMENTS, |capture, number| {
-        if number < 40 {
+    measure_rounds(count * SEGMENTS, |capture, number| {
+        if number < count {
             connections.push(capture.open(40_000 + number as u16, 9092));
         }
-        let bytes = if number < 40 { &first[..] } else { &[0; SEGMENT] };
-        capture.send(&mut connections[number as usize % 40], End::Client, bytes);
-    });
-    assert_eq!(
-        (report.capture.messages, report.not_read[0].reason),
-        (40, NotReadReason::Limit)
+        let bytes = if number < count { &first[..] } else { &[0; SEGMENT] };
+        capture.send(&mut connections[(number % count) as usize], End::Client, bytes);
+    })
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_gigabyte_of_messages_in_transit_is_read_whole() {
+    let (report, megabytes) = measure_overlapping(112);
+    assert_eq!(report.capture.messages, 112);
+    assert!(
+        report.not_read.iter().all(|entry| entry.reason != NotReadReason::Limit),
+        "{report}"
     );
-    assert!(megabytes < 128, "{megabytes} MB for 360 MB of messages");
+    assert!(megabytes < 2000, "{megabytes} MB");
+}
+
+/// This test needs more than 2 GB of memory.
+mod exhaustive {
+    use super::*;
+
+    #[test]
+    #[ignore = "slow"]
+    fn further_messages_in_transit_are_evicted_and_the_report_says_so() {
+        let (report, megabytes) = measure_overlapping(400);
+        assert_eq!(
+            (report.capture.messages, report.not_read[0].reason),
+            (400, NotReadReason::Limit)
+        );
+        assert!(megabytes < 2500, "{megabytes} MB for 3,600 MB of messages");
+    }
 }
 
 #[test]
@@ -240,4 +275,55 @@ fn a_broker_with_5_000_connections_and_50_000_partitions_is_read_completely() {
         );
     }
     assert!(megabytes < 200, "{megabytes} MB");
+}
+
+#[test]
+#[ignore = "slow"]
+fn more_groups_than_a_table_shows_are_judged_and_can_be_selected() {
+    const GROUPS: u16 = 12_000;
+    let mut capture = CaptureWriter::new();
+    for number in 0..GROUPS {
+        let name = format!("app-{number}");
+        let partitions = if number == GROUPS - 2 { 3 } else { 1 };
+        let mut connection = capture.open(20_000 + number, 9092);
+        for step in [
+            crowds::offset_fetch(&name, &name, 1),
+            crowds::produce(&name, partitions, 0),
+        ] {
+            crowds::exchange(&mut capture, &mut connection, &name, &step);
+        }
+    }
+    let capture = capture.finish();
+    let mut reader = Reader::new().stream("", &capture[..]).start().expect("it is a capture");
+    while reader.step() != ReadStep::End {}
+
+    let whole = reader.narrowed_report(&Narrowing::default()).expect("nothing is named");
+    assert_eq!(whole.verdict, Verdict::Ok, "{whole}");
+    for (table, column) in [("clients", "client"), ("topics", "topic"), ("producers", "topic")] {
+        assert_eq!(whole.rows_omitted[table], 1000, "{table}");
+        assert_eq!(whole.tables[table][0][column], "app-11998", "the busiest row stays");
+    }
+
+    let last = || vec!["app-11999".to_owned()];
+    let all = Narrowing::default;
+    for narrowing in [
+        Narrowing {
+            clients: last(),
+            ..all()
+        },
+        Narrowing {
+            groups: last(),
+            ..all()
+        },
+        Narrowing {
+            topics: last(),
+            ..all()
+        },
+    ] {
+        let report = reader.narrowed_report(&narrowing).expect("the name is in the capture");
+        for table in ["clients", "topics", "producers", "groups", "offsets"] {
+            assert_eq!(report.tables[table].len(), 1, "{table} for {narrowing:?}");
+        }
+        assert!(report.rows_omitted.is_empty(), "{:?}", report.rows_omitted);
+    }
 }

@@ -6,6 +6,7 @@ mod name;
 mod numbered;
 mod pdu;
 mod ranges;
+pub mod scale;
 mod series;
 mod sort;
 pub mod text;

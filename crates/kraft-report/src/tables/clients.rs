@@ -206,11 +206,7 @@ impl ConnectionCount {
         }
 
         if self.total % (self.open.len() / Self::MAX_EXACT + 1) == 0 {
-            // In a second pass, the state also knows the closes in later frames.
-            self.open.retain(|id| {
-                let closing = state.connection(*id).transport.closing;
-                state.has_connection(*id) && closing.is_none_or(|closing| closing.frame >= pdu.frame_ref.frame)
-            });
+            self.open.retain(|id| state.is_open_at(*id, pdu.frame_ref.frame));
             self.max_open = self.max_open.max(self.open.len() + 1);
         }
         self.open.push(pdu.connection);
@@ -397,6 +393,10 @@ impl Row for ClientRow {
 
     fn labels(&self, _: &State) -> Labels {
         Labels::client(self.client)
+    }
+
+    fn activity(&self) -> i64 {
+        self.bytes_sent.saturating_add(self.bytes_received)
     }
 }
 

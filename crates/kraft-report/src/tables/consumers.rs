@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kraft_diagnosis::Status;
-use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, TimeDelta, Timestamp};
+use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, TimeDelta, Timestamp, scale};
 use kraft_state::facts::{ClientKey, FetchConfig, TopicPartition};
 use kraft_state::{ReaderAccount, ReaderId, State, is_fetch_api};
 
@@ -24,9 +24,9 @@ use crate::section::{CLIENT, InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The maximum number of connections whose fetches are counted.
-const MAX_CONNECTIONS: usize = 20_000;
+const MAX_CONNECTIONS: usize = scale::PARTICIPANTS;
 /// The maximum number of topics of all those connections together.
-const MAX_NAMED_TOPICS: usize = 200_000;
+const MAX_NAMED_TOPICS: usize = scale::PARTITIONS;
 
 // The keys that are read back from a report.
 const RECEIVED: &str = "received";
@@ -175,6 +175,10 @@ impl Row for ConsumerRow {
     fn labels(&self, state: &State) -> Labels {
         Labels::client(self.client).with_topic(self.topic, state)
     }
+
+    fn activity(&self) -> i64 {
+        to_integer(self.received.records).unwrap_or(i64::MAX)
+    }
 }
 
 /// A consumer or a share group in a partition.
@@ -212,6 +216,10 @@ impl Row for ConsumedPartitionRow {
 
     fn labels(&self, state: &State) -> Labels {
         Labels::reader(self.reader).with_topic(self.target.topic, state)
+    }
+
+    fn activity(&self) -> i64 {
+        self.deliveries.delivered.unwrap_or(0)
     }
 }
 

@@ -84,6 +84,7 @@ impl Row for ErrorRow {
     const NAME: &'static str = "errors";
     const TITLE: &'static str = "Errors";
     const OVERVIEW: InOverview = InOverview::SHORT.without(is_first_epoch_error);
+    const MAX_SHOWN: usize = MAX_ERROR_ROWS;
     const COLUMNS: &'static [Column<ErrorRow>] = &[
         client(Main(1)),
         status(Main(2)),
@@ -135,6 +136,10 @@ impl Row for ErrorRow {
             None => client,
         }
     }
+
+    fn activity(&self) -> i64 {
+        self.responses.into()
+    }
 }
 
 /// Whether an error only tells a node that has just started which epoch the quorum is in.
@@ -175,7 +180,7 @@ impl ErrorRow {
 /// The table `-z kraft,errors`. Errors that are a normal step of the protocol, such as `MEMBER_ID_REQUIRED`, are left out.
 #[derive(Debug, Default)]
 pub(crate) struct ErrorTable {
-    errors: CountedRows<ErrorRowKey, ErrorRow, MAX_ERROR_ROWS>,
+    errors: CountedRows<ErrorRowKey, ErrorRow>,
 }
 
 impl Table for ErrorTable {

@@ -96,6 +96,13 @@ impl Row for GroupRow {
     fn labels(&self, _: &State) -> Labels {
         Labels::group(self.group)
     }
+
+    fn activity(&self) -> i64 {
+        self.lags
+            .iter()
+            .map(|partition| partition.records)
+            .fold(0, i64::saturating_add)
+    }
 }
 
 impl GroupRow {

@@ -62,6 +62,10 @@ impl Row for OffsetRow {
             ..Labels::group(self.group).with_topic(self.target.topic, state)
         }
     }
+
+    fn activity(&self) -> i64 {
+        self.offsets.lag().unwrap_or(0)
+    }
 }
 
 /// All partitions of the topics that a group has fetched, committed, or subscribed to, in order.
@@ -137,11 +141,14 @@ impl Table for OffsetTable {
             let Some(group) = state.groups.all.get(&name) else {
                 continue;
             };
+            if !context.selects(Labels::group(name)) {
+                continue;
+            }
             // Many groups may subscribe to one large topic, so the surplus is only counted.
             if rows.len() >= MAX_ROWS && context.entries.of(RowOwner::Group(name)).is_none() {
                 omitted += group.partitions.all().len() as u64;
             } else {
-                rows.extend(partitions_of(name, group, state));
+                rows.extend(partitions_of(name, group, state).filter(|row| context.selects(row.labels(state))));
             }
         }
         vec![context.section::<OffsetRow>(rows, omitted)]

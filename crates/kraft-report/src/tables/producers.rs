@@ -127,6 +127,10 @@ impl Row for ProducerRow {
     fn labels(&self, state: &State) -> Labels {
         Labels::client(self.client).with_topic(self.topic, state)
     }
+
+    fn activity(&self) -> i64 {
+        to_integer(self.sent.records).unwrap_or(i64::MAX)
+    }
 }
 
 /// A producer in a partition.
@@ -155,6 +159,10 @@ impl Row for ProducedPartitionRow {
 
     fn labels(&self, state: &State) -> Labels {
         Labels::client(self.client).with_topic(self.target.topic, state)
+    }
+
+    fn activity(&self) -> i64 {
+        to_integer(self.sent).unwrap_or(i64::MAX)
     }
 }
 

@@ -39,6 +39,7 @@ impl Row for ServerRow {
     const TITLE: &'static str = "Servers";
     const SUBMENU: Option<Submenu> = Some(Submenu::Cluster);
     const OVERVIEW: InOverview = InOverview::SHORT.about_cluster();
+    const MAX_SHOWN: usize = MAX_SERVERS;
     const COLUMNS: &'static [Column<ServerRow>] = &[
         named("address", "Address", Main(1), |row, _| Some(row.address.into())),
         status(Main(2)),
@@ -74,6 +75,10 @@ impl Row for ServerRow {
     fn owner(&self, _: &State) -> Option<RowOwner> {
         Some(RowOwner::Server(self.address))
     }
+
+    fn activity(&self) -> i64 {
+        self.requests.into()
+    }
 }
 
 impl ServerRow {
@@ -94,7 +99,7 @@ impl ServerRow {
 /// because the capture does not tell which IP address each one resolves to.
 #[derive(Debug, Default)]
 pub(crate) struct ServerTable {
-    servers: CountedRows<Endpoint, ServerRow, MAX_SERVERS>,
+    servers: CountedRows<Endpoint, ServerRow>,
 }
 
 impl ServerTable {

@@ -16,6 +16,18 @@ impl State {
         self.connections.all.get(id.0).is_some()
     }
 
+    /// Whether a connection was not seen to close before this frame, even if it was evicted. In a second pass, the state also
+    /// knows the closes in later frames.
+    pub fn is_open_at(&self, id: ConnectionId, frame: u32) -> bool {
+        match self.connections.all.get(id.0) {
+            Some(connection) => connection
+                .transport
+                .closing
+                .is_none_or(|closing| closing.frame >= frame),
+            None => self.connections.evicted_while_open.get(&id).is_some(),
+        }
+    }
+
     /// The last frame of a connection. Returns `None` without TCP headers.
     pub fn last_frame_of(&self, connection: &Connection) -> Option<FrameRef> {
         Some(self.connections.streams.get(connection.transport.stream?)?.last_frame)

@@ -19,7 +19,12 @@ impl State {
         let max_requests = self.in_flight_limit();
         self.connections.all.retain(|id, connection| {
             self.capture.coverage.evicted_requests += connection.evict_history(max_requests) as u64;
-            is_active(ConnectionId(id))
+            let id = ConnectionId(id);
+            let stays = is_active(id);
+            if !stays && !connection.is_closed() {
+                self.connections.evicted_while_open.insert(id, ());
+            }
+            stays
         });
     }
 

@@ -3,7 +3,7 @@
 pub(crate) mod encrypted;
 
 use kraft_protocol::util::{
-    BoundedMap, Cache, ConnectionId, Endpoint, Name, NameTable, PduId, PduRef, TimeDelta, Timestamp,
+    BoundedMap, Cache, ConnectionId, Endpoint, Name, NameTable, PduId, PduRef, TimeDelta, Timestamp, scale,
 };
 use smallvec::SmallVec;
 
@@ -13,7 +13,7 @@ use super::occurrences::{Occurrences, UsualDelay};
 use crate::facts::{BrokerList, ClientKey, Library, MemberId, MemberTimeouts};
 
 /// The maximum number of clients that are stored, and of transactional ids.
-const MAX_CLIENTS: usize = 100_000;
+const MAX_CLIENTS: usize = scale::PARTICIPANTS;
 /// The maximum number of clients whose [`OutdatedRequests`] are stored.
 const MAX_OUTDATED_CLIENTS: usize = 1_000;
 /// The number of connections that are stored per client. The newest are kept, and open ones are preferred.

@@ -15,7 +15,9 @@ use kraft_net::tls::TlsSession;
 use kraft_net::{ExpectedPdus, InFlightRequests, MessageHash, Segment, Side, TcpStreams};
 use kraft_protocol::decode::EchoedSecrets;
 use kraft_protocol::schema::messages::*;
-use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FindingId, Name, NumberedList, PduId, Timestamp};
+use kraft_protocol::util::{
+    Cache, ConnectionId, Direction, Endpoint, FindingId, Name, NumberedList, PduId, Timestamp, scale,
+};
 use smallvec::SmallVec;
 
 use self::copies::{Copies, CopyRelation};
@@ -390,6 +392,8 @@ pub struct Connections {
     pub(crate) all: NumberedList<Box<Connection>>,
     /// The stand-in for any evicted connection: closed, and with nothing else known.
     evicted: Connection,
+    /// The connections that were evicted while they were open. If one resumes, it gets a new id.
+    pub(crate) evicted_while_open: Cache<ConnectionId, (), { 4 * scale::PARTICIPANTS }>,
     /// All TCP streams, including those that carry no Kafka message.
     pub streams: TcpStreams,
     /// The PDUs that are, or may be, copies from the other side of a NAT or a TCP proxy.
@@ -426,6 +430,7 @@ impl Default for Connections {
             has_received_all: false,
         });
         Connections {
+            evicted_while_open: Cache::default(),
             all: NumberedList::default(),
             evicted,
             streams: TcpStreams::default(),

@@ -13,17 +13,17 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
-use kraft_protocol::util::{BoundedMap, Name, NameTable};
+use kraft_protocol::util::{BoundedMap, Name, NameTable, scale};
 
 use self::consumer_group::ConsumerGroup;
 use self::coordinator_commits::CoordinatorCommits;
 use self::rebalance::Rebalances;
 
 /// The maximum number of groups that are stored.
-const MAX_GROUPS: usize = 100_000;
+const MAX_GROUPS: usize = scale::PARTICIPANTS;
 /// Once all groups together have this many partitions, groups and partitions that only appear in responses to
 /// monitoring tools are no longer added. Each group also counts as [`GROUP_WEIGHT`] partitions.
-const MAX_MONITORED: usize = 150_000;
+const MAX_MONITORED: usize = scale::PARTITIONS;
 /// The number of partitions that take about as much memory as a group.
 const GROUP_WEIGHT: usize = 5;
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use kraft_protocol::util::{BoundedMap, Cache, Name, PduId, PduRef, TimeDelta, Timestamp};
+use kraft_protocol::util::{BoundedMap, Cache, Name, PduId, PduRef, TimeDelta, Timestamp, scale};
 
 use crate::facts::{ClientKey, MemberId, TopicPartition};
 use crate::model::occurrences::{ClientOccurrences, Occurrences};
@@ -16,9 +16,9 @@ const MAX_REBALANCES: usize = 10_000;
 /// The maximum total [size](Assignee::size) of the stored assignments. This is about 6 MB.
 const MAX_SIZE: usize = 500_000;
 /// The maximum number of groups whose rebalances are followed.
-const MAX_GROUPS: usize = 10_000;
+const MAX_GROUPS: usize = scale::PARTICIPANTS;
 /// The maximum number of members for which a [`JoinStage`] is stored.
-const MAX_MEMBERS: usize = 20_000;
+const MAX_MEMBERS: usize = scale::PARTICIPANTS;
 /// The number of a group's latest rebalances that can still get an assignment. Members change their epoch one by one.
 const MAX_OVERLAPPING: usize = 8;
 

@@ -1,12 +1,12 @@
 //! The end offset of each partition, from sources other than its consumers' fetches: ListOffsets responses to any
 //! client, and Produce responses.
 
-use kraft_protocol::util::{BoundedMap, Cache, Endpoint, NameTable, PduRef};
+use kraft_protocol::util::{BoundedMap, Cache, Endpoint, NameTable, PduRef, scale};
 
 use crate::facts::TopicPartition;
 
 /// The maximum number of partitions whose end is stored: of those that groups consume, and of the others.
-const MAX_PARTITIONS: usize = 100_000;
+const MAX_PARTITIONS: usize = scale::PARTITIONS;
 
 /// An offset that the log of a partition had reached.
 #[derive(Clone, Copy, Debug)]

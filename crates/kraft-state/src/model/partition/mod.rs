@@ -16,7 +16,7 @@ pub(crate) mod topic;
 mod transactions;
 pub(crate) mod truncation;
 
-use kraft_protocol::util::{BoundedMap, Cache, Name};
+use kraft_protocol::util::{BoundedMap, Cache, Name, scale};
 
 use self::acknowledged::AcknowledgedOffsets;
 use self::appends::Appends;
@@ -34,7 +34,7 @@ use self::truncation::Truncation;
 use crate::facts::{ClientKey, TopicPartition};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
-const MAX_PAIRS: usize = 200_000;
+const MAX_PAIRS: usize = scale::PARTITIONS;
 /// The maximum number of partitions whose offsets are compared across producers.
 const MAX_ACKNOWLEDGED: usize = 20_000;
 

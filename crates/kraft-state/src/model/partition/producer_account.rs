@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::util::{BoundedMap, ConnectionId, PduId, PduRef};
+use kraft_protocol::util::{BoundedMap, ConnectionId, PduId, PduRef, scale};
 
 use super::acknowledged::AcknowledgedOffsets;
 use super::reader_account::sum;
@@ -17,7 +17,7 @@ use crate::model::connection::Connections;
 use crate::thresholds::{LATE_RESPONSE, SAME_EVENT, WINDOW};
 
 /// The maximum number of pairs of a producer and a partition that have an account.
-const MAX_ACCOUNTS: usize = 128_000;
+const MAX_ACCOUNTS: usize = scale::PARTITIONS;
 /// The maximum number of unacknowledged batches in one account. Most producers have up to five in flight.
 const MAX_OPEN_BATCHES: usize = 256;
 

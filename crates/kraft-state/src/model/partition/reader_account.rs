@@ -1,7 +1,7 @@
 //! Counts the records that each consumer, follower and share group gets from each partition, for reports.
 
 use kraft_protocol::decode::records::batch_headers;
-use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, OffsetRanges, PduRef};
+use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, OffsetRanges, PduRef, scale};
 use smallvec::SmallVec;
 
 use super::consumed::ConsumedPartition;
@@ -11,7 +11,7 @@ use crate::model::occurrences::Occurrences;
 use crate::thresholds::MANY_DELIVERIES;
 
 /// The maximum number of pairs of a reader and a partition that have an account.
-const MAX_ACCOUNTS: usize = 200_000;
+const MAX_ACCOUNTS: usize = scale::PARTITIONS;
 /// The maximum number of open transactions whose records are counted in one account.
 const MAX_TRANSACTIONS: usize = 16;
 

@@ -1,13 +1,13 @@
 //! The sizes of topics, the topics that consumers have fetched, those that clients cannot use, and the names that are inferred.
 
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::util::{BoundedMap, Name, NameTable, PduId, PduRef, Timestamp};
+use kraft_protocol::util::{BoundedMap, Name, NameTable, PduId, PduRef, Timestamp, scale};
 use smallvec::SmallVec;
 
 use crate::facts::{ClientKey, TopicPartition};
 
 /// The maximum number of topics that are stored.
-const MAX_TOPICS: usize = 100_000;
+const MAX_TOPICS: usize = scale::PARTICIPANTS;
 
 /// The error for a topic that does not exist.
 pub const UNKNOWN_TOPIC: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
