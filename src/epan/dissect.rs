@@ -166,6 +166,15 @@ extern "C" fn kraft_on_frame(frame: sys::kraft_frame_time) {
     });
 }
 
+/// Like [`kraft_on_frame`], for a frame without a time.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_on_untimed_frame(frame: u32) {
+    with_session(|session| {
+        session.queue.forget_positions();
+        session.plugin().analysis.on_untimed_frame(frame);
+    });
+}
+
 /// Whether a frame has findings about its connection.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_has_findings(frame: u32) -> c_int {

@@ -30,6 +30,7 @@ mod live;
 mod marks;
 mod messages;
 mod midstream;
+mod networks;
 mod newer_versions;
 mod objects;
 mod odd_names;

@@ -182,6 +182,12 @@ impl Analysis {
         self.limit_departed();
     }
 
+    /// Ends a frame that has no time, such as a custom block of a pcapng file. The clock of the capture does not see it.
+    pub fn on_untimed_frame(&mut self, frame: u32) {
+        self.finish_tcp_segment();
+        self.state.capture.coverage.frames = self.state.capture.coverage.frames.max(frame);
+    }
+
     /// Resets `state.now` to the current time of the capture clock, after data from earlier frames was dissected.
     pub fn catch_up(&mut self) {
         self.state.now = self.state.capture.clock.now().unwrap_or(self.state.now);

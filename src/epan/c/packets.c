@@ -19,13 +19,47 @@ kraft_nanoseconds(const nstime_t *time)
     return CLAMP((gint64)time->secs, -max_seconds, max_seconds) * 1000000000 + time->nsecs;
 }
 
+/* Some frames have no time, such as the custom blocks of a pcapng file. */
+gboolean
+kraft_has_time(const packet_info *pinfo)
+{
+    return (pinfo->presence_flags & PINFO_HAS_TS) != 0;
+}
+
+/* Whether the file begins with a frame without a time. Wireshark 4.0 then counts relative times from 1970. */
+static gboolean starts_without_time;
+/* In such a file: the first time; NULL before that. */
+static const nstime_t *first_time;
+
+void
+kraft_reset_capture_start(void)
+{
+    starts_without_time = FALSE;
+    first_time = NULL;
+}
+
+/* Reports a frame of the first pass that has no time. */
+void
+kraft_report_untimed_frame(const packet_info *pinfo)
+{
+    starts_without_time |= pinfo->num == 1;
+    kraft_on_untimed_frame(kraft_frame_of(pinfo));
+}
+
+/* Describes a frame of the first pass, which must have a time. */
 kraft_frame_time
 kraft_frame_time_of(const packet_info *pinfo)
 {
+    nstime_t since_start = pinfo->rel_ts;
+
+    if (starts_without_time && !first_time)
+        first_time = (const nstime_t *)wmem_memdup(wmem_file_scope(), &pinfo->abs_ts, sizeof pinfo->abs_ts);
+    if (first_time)
+        nstime_delta(&since_start, &pinfo->abs_ts, first_time);
     return (kraft_frame_time){
         .frame = kraft_frame_of(pinfo),
         .time_ns = kraft_nanoseconds(&pinfo->abs_ts),
-        .since_start_ns = kraft_nanoseconds(&pinfo->rel_ts),
+        .since_start_ns = kraft_nanoseconds(&since_start),
     };
 }
 

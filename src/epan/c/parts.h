@@ -131,6 +131,9 @@ dissector_handle_t *kraft_tls_app_handle(const kraft_caller *caller, void *data)
 /* packets.c: describes the current packet for Rust */
 gboolean kraft_source_is_b(packet_info *pinfo);
 gint64 kraft_nanoseconds(const nstime_t *time);
+gboolean kraft_has_time(const packet_info *pinfo);
+void kraft_reset_capture_start(void);
+void kraft_report_untimed_frame(const packet_info *pinfo);
 kraft_frame_time kraft_frame_time_of(const packet_info *pinfo);
 guint32 kraft_ip_length(const packet_info *pinfo);
 kraft_packet kraft_packet_of(packet_info *pinfo);
@@ -164,6 +167,9 @@ int kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tre
 
 /* dns.c: finds failed DNS lookups */
 void kraft_register_dns(void);
+
+/* networks.c: lets Wireshark read the VXLAN and the BIG TCP of Linux */
+void kraft_register_networks(void);
 
 /* topics.c: passes keys and values to subdissectors */
 gboolean kraft_has_subdissectors(void);

@@ -45,6 +45,7 @@ on_file_open(void)
     kraft_clear_connection_cache();
     kraft_clear_fragments();
     kraft_reset_first_pass();
+    kraft_reset_capture_start();
 }
 
 static void
@@ -62,6 +63,7 @@ kraft_register_handoff(void)
     kraft_register_dissectors();
     kraft_register_tls();
     kraft_register_dns();
+    kraft_register_networks();
     kraft_register_tcp(kraft_postdissect_frame, kraft_reclaim_conversation);
     kraft_register_formats();
     register_init_routine(on_file_open);
