@@ -12,7 +12,7 @@ use kraft_protocol::util::{ConnectionId, FrameRef};
 use super::convert::{byte_slice, connection_id, nonzero, sender_side};
 use super::panics::catch_panic;
 use super::plugin::Plugin;
-use super::session::with_plugin;
+use super::session::{with_plugin, with_session};
 use super::sys;
 
 /// Adds a connection. Returns its number plus 1, because 0 means "no connection". Sets the sender of `packet` to its side
@@ -46,14 +46,19 @@ unsafe extern "C" fn kraft_add_connection(packet: *mut sys::kraft_packet) -> u32
 unsafe extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -> sys::kraft_tcp_hint {
     // SAFETY: as the caller promises.
     let packet = unsafe { &*packet };
-    let hint = with_plugin(|plugin| {
+    let hint = with_session(|session| {
+        let plugin = session.plugin();
         // SAFETY: as the caller promises.
         let (header, payload) = unsafe { packet.tcp_segment() }?;
-        if plugin.analysis.ignores_segment(&header) {
+        if plugin.analysis.ignores_segment(&header) && !plugin.reordering.has_hole(&header) {
             return None;
         }
         let mut hint = track_segment(&header, payload.captured, packet.frame_ref(), plugin);
         hint.resumes = plugin.analysis.resumes_kafka(&payload, &mut plugin.tape).into();
+        hint.replaces_payload = plugin.reordering.replaces_payload().into();
+        hint.has_deliveries = plugin.reordering.has_deliveries().into();
+        let has_hole = plugin.reordering.has_hole(&header);
+        session.queue.set_excluded(&header, has_hole);
         Some(hint)
     });
     hint.flatten().unwrap_or_default()
@@ -80,7 +85,7 @@ unsafe extern "C" fn kraft_on_icmp_message(packet: *const sys::kraft_ip_packet) 
 
 #[inline]
 fn track_segment(header: &TcpHeader, captured: &[u8], frame: FrameRef, plugin: &mut Plugin) -> sys::kraft_tcp_hint {
-    let tracked = plugin.on_tcp_segment(header, frame);
+    let tracked = plugin.on_tcp_segment(header, captured, frame);
     plugin.analysis.survey_segment(captured);
     let state = plugin.analysis.state();
     let ports = &state.capture.ports;
@@ -88,8 +93,8 @@ fn track_segment(header: &TcpHeader, captured: &[u8], frame: FrameRef, plugin: &
     sys::kraft_tcp_hint {
         may_open: (header.is_syn && ports.may_be_server_port(header.destination.port())).into(),
         restarts: restarts.into(),
-        resumes: 0,
         implied_port: plugin.analysis.implied_port().unwrap_or(0),
+        ..sys::kraft_tcp_hint::default()
     }
 }
 
@@ -97,7 +102,14 @@ fn track_segment(header: &TcpHeader, captured: &[u8], frame: FrameRef, plugin: &
 /// repeated bytes go to a separate connection.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_route_payload(connection: u32) -> u32 {
-    match with_plugin(|plugin| plugin.analysis.connection_of_payload(connection_id(connection))) {
+    let routed = with_plugin(|plugin| {
+        // A delivery only has new bytes, whatever the segment that has released it repeats.
+        if plugin.reordering.is_delivering() {
+            return connection_id(connection);
+        }
+        plugin.analysis.connection_of_payload(connection_id(connection))
+    });
+    match routed {
         Some(ConnectionId(id)) => id + 1,
         None => connection,
     }

@@ -21,6 +21,7 @@ use super::panics::{catch_panic, panic_for_test};
 use super::plugin::Plugin;
 use super::proto_tree::{Packet, TextBuffer};
 use super::registry::{INTERNAL_ERROR, registry};
+use super::reordering::Reordering;
 use super::request_frames::RequestFrames;
 use super::session::{with_plugin, with_session};
 use super::{demand, paint, sys};
@@ -46,11 +47,14 @@ unsafe extern "C" fn kraft_file_opened(
     verifies_all_records: c_int,
     reassembles: c_int,
     reassembles_out_of_order: c_int,
+    checks_checksums: c_int,
     topic_names_file: *const c_char,
 ) {
     // SAFETY: as the caller promises.
     let topic_names = catch_panic(|| read_topic_names(&unsafe { CStr::from_ptr(topic_names_file) }.to_string_lossy()));
-    let reassembly = match (reassembles != 0, reassembles_out_of_order != 0) {
+    // TCP passes on a segment with a wrong checksum at once, so the plugin could not make that one wait.
+    let reorders = reassembles != 0 && reassembles_out_of_order == 0 && checks_checksums == 0;
+    let reassembly = match (reassembles != 0, reassembles_out_of_order != 0 || reorders) {
         (false, _) => Reassembly::Off,
         (true, false) => Reassembly::InOrder,
         (true, true) => Reassembly::AnyOrder,
@@ -80,6 +84,7 @@ unsafe extern "C" fn kraft_file_opened(
         plugin.frames = FrameNumbers::default();
         plugin.fingerprints = Fingerprints::default();
         plugin.request_frames = RequestFrames::default();
+        plugin.reordering = Reordering::new(reorders);
         plugin.has_later_passes = demand::has_later_passes();
         plugin.taps = Taps::default();
         plugin.evidence = EvidenceLog::default();

@@ -51,6 +51,7 @@ mod proto_tree;
 mod queue;
 mod register;
 mod registry;
+mod reordering;
 mod request_frames;
 mod rich_text;
 mod session;

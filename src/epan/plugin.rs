@@ -18,6 +18,7 @@ use super::object_list::ObjectList;
 use super::panics::{catch_panic, panic_for_test};
 use super::proto_tree::TextBuffer;
 use super::registry::INTERNAL_ERROR;
+use super::reordering::Reordering;
 use super::request_frames::RequestFrames;
 use super::sys;
 
@@ -39,6 +40,10 @@ pub(super) struct Plugin {
     pub(super) fingerprints: Fingerprints,
     /// The frames that are saved with responses.
     pub(super) request_frames: RequestFrames,
+    /// The segments that wait behind holes.
+    pub(super) reordering: Reordering,
+    /// The buffer for the frames of a delivery, with the numbers that Wireshark shows.
+    pub(super) delivered_frames: Vec<u32>,
     /// The events of the last PDU.
     pub(super) tape: Tape,
     /// The dissection of the last PDU; `None` after a panic in the decoder.
@@ -85,9 +90,10 @@ impl Plugin {
         self.paint.json_items = 0;
     }
 
-    /// Records the header of a TCP segment of any protocol in the first pass.
-    pub(super) fn on_tcp_segment(&mut self, header: &TcpHeader, frame: FrameRef) -> TrackedSegment {
+    /// Records a TCP segment of any protocol in the first pass. `captured` is its payload, which a queued segment does not need.
+    pub(super) fn on_tcp_segment(&mut self, header: &TcpHeader, captured: &[u8], frame: FrameRef) -> TrackedSegment {
         let tracked = self.analysis.on_tcp_segment(header, frame);
+        self.reordering.on_segment(header, captured, &tracked, &self.analysis);
         if self.has_later_passes {
             self.request_frames.on_tcp_segment(header, &tracked, &self.analysis);
         }
@@ -162,7 +168,7 @@ impl Plugin {
             catch_panic(|| match input {
                 QueuedInput::Header(header, _) if self.analysis.ignores_segment(header) => {}
                 QueuedInput::Header(header, frame) => {
-                    self.on_tcp_segment(header, *frame);
+                    self.on_tcp_segment(header, &[], *frame);
                     self.analysis.survey_segment(&[]);
                 }
                 QueuedInput::Payload(payload) => self.run_payload(payload, &batch.segment_of(payload)),

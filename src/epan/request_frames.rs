@@ -32,6 +32,8 @@ pub(super) struct RequestFrames {
     harmless: Vec<u32>,
     /// By the number of a frame: the part of `harmless` that a request needs if it ends in that frame.
     needed: Vec<Range<u32>>,
+    /// Whether the dissector gets bytes that were out of order, and so are not those of the current frame.
+    pub(super) is_reordered: bool,
 }
 
 /// The payload of a frame.
@@ -122,7 +124,11 @@ impl RequestFrames {
             };
         }
         let flow = &mut self.flows[index][sender as usize];
-        flow.add(self.segment);
+        if self.is_reordered {
+            flow.run.is_withheld = true;
+        } else {
+            flow.add(self.segment);
+        }
         flow.remaining = length;
     }
 

@@ -84,7 +84,8 @@ impl Session {
     #[inline]
     pub(super) fn end_frame(&mut self, frame: FrameRef, capture_start: Timestamp) {
         if let (Some(plugin), false) = (&self.plugin, self.is_behind()) {
-            self.queue.resume(plugin.analysis.state());
+            self.queue
+                .resume(plugin.analysis.state(), |key| plugin.reordering.has_hole_in(key));
         }
         self.queue.add_frame_end(frame, capture_start);
     }

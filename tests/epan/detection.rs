@@ -454,10 +454,10 @@ fn retransmissions_are_shown_once() {
     dissection.assert_exchange(next[0], next[1]);
 }
 
-/// By default, Wireshark drops the new bytes of a segment that begins with retransmitted ones.
+/// Wireshark's TCP dissector drops the new bytes of a segment that begins with retransmitted ones.
 #[test]
 #[ignore = "slow"]
-fn overlapping_segments_are_read_when_tcp_puts_them_in_order() {
+fn overlapping_segments_are_read() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(EPHEMERAL, UNASSIGNED_PORT);
     let request = registration(1);
@@ -466,14 +466,13 @@ fn overlapping_segments_are_read_when_tcp_puts_them_in_order() {
     let whole = writer.retransmit(&mut connection, Client, 30, &request[70..]);
     let response = writer.send(&mut connection, Server, &registration_response(1));
     let next = exchange(&mut writer, &mut connection, 2);
-    let dissection = dissect(
-        "overlap.pcap",
-        &writer.finish(),
-        &["-o", "tcp.reassemble_out_of_order:TRUE"],
-    );
-    assert_eq!(dissection.frames(), [whole, response, next[0], next[1]]);
-    dissection.assert_exchange(whole, response);
-    dissection.assert_exchange(next[0], next[1]);
+    let capture = writer.finish();
+    for preference in ["tcp.reassemble_out_of_order:FALSE", "tcp.reassemble_out_of_order:TRUE"] {
+        let dissection = dissect("overlap.pcap", &capture, &["-o", preference]);
+        assert_eq!(dissection.frames(), [whole, response, next[0], next[1]]);
+        dissection.assert_exchange(whole, response);
+        dissection.assert_exchange(next[0], next[1]);
+    }
 }
 
 // Passes and filters.

@@ -23,16 +23,12 @@ use super::report::read;
 use crate::harness::tshark::tshark;
 use crate::harness::tshark_output::json_of;
 
-/// Captures in which the offline reader finds more messages, because tshark drops those with gaps, overlaps or reordered
-/// segments. It reports that under *Not read*, and finds the same problems.
-const MORE_MESSAGES_OFFLINE: [&str; 6] = [
-    "slow-loss-and-sync.pcap",
-    "slow-packet-loss.pcap",
-    "tcp-lost-segment.pcap",
-    "tcp-out-of-order.pcap",
-    "tcp-overlap.pcap",
-    "tls-keys-packet-missing.pcapng",
-];
+/// Captures in which the offline reader finds more messages, because tshark drops those with gaps. It reports that under
+/// *Not read*, and finds the same problems.
+const MORE_MESSAGES_OFFLINE: [&str; 2] = ["tcp-lost-segment.pcap", "tls-keys-packet-missing.pcapng"];
+
+/// A capture in which messages overtake the first hole of a connection. The plugin gives them the times of their own frames.
+const OVERTAKING: &str = "slow-packet-loss.pcap";
 
 fn report_of_tshark(capture: &Path) -> Report {
     Report::from_json(json_of(capture).as_bytes()).expect("tshark prints a report")
@@ -53,6 +49,10 @@ fn both_hosts_give_the_same_report() {
                 (offline.verdict, plugin.verdict),
                 (Verdict::Problems, Verdict::Incomplete)
             );
+        } else if name(capture) == OVERTAKING {
+            assert_eq!(offline.capture, plugin.capture);
+            assert_eq!(offline.not_read, plugin.not_read);
+            assert_eq!(listed_rules(&offline), listed_rules(&plugin));
         } else if MORE_MESSAGES_OFFLINE.contains(&name(capture)) {
             assert!(offline.capture.messages > plugin.capture.messages);
             assert!(!plugin.not_read.is_empty());

@@ -173,7 +173,7 @@ fn each_cut_message_counts_once_and_is_paired() {
     assert_eq!(tshark().run(&["-2", "-r", &file, "-Y", "_ws.malformed"]), "");
 }
 
-/// This is why the documentation recommends the preference only for captures without packet loss.
+/// This is why the plugin orders segments itself, instead of turning on Wireshark's preference.
 #[test]
 fn out_of_order_reassembly_loses_everything_after_a_gap() {
     let mut writer = CaptureWriter::new();
@@ -226,8 +226,16 @@ fn out_of_order_segments_only_explain_unread_bytes_if_they_are_not_reassembled()
     let junk = "20 bytes could not be read as Kafka requests or their responses, on a connection to 10.20.0.2:9092";
     assert_eq!(not_read(offline), [junk]);
     assert_eq!(not_read(reassembled), [junk]);
+    assert_eq!(not_read(by_default), [junk]);
     assert_eq!(
-        not_read(by_default),
+        not_read(read(&[
+            "-o",
+            "tcp.check_checksum:TRUE",
+            "-r",
+            &file,
+            "-z",
+            "kraft,json"
+        ])),
         ["Segments are out of order, and not all messages were read, on a connection to 10.20.0.2:9092"]
     );
 }

@@ -40,6 +40,7 @@ mod protobuf;
 mod protocol;
 mod record_offsets;
 mod records;
+mod reordering;
 pub(crate) mod report;
 mod resets;
 mod saved_packets;

@@ -3,6 +3,7 @@
 use kraft::Report;
 use kraft_testing::encapsulation::{ethernet, packet_of, udp};
 use kraft_testing::frames::{Frame, frames, pcap, replace_frames};
+use kraft_testing::secrets_capture::pcapng_block;
 
 use super::report::read;
 use crate::harness::tshark::tshark;
@@ -50,26 +51,19 @@ fn big_tcp_is_read_unless_the_user_turns_it_off() {
     assert_eq!(report(&file, &["-o", "ipv6.tso_support:FALSE"]).capture.messages, 0);
 }
 
-fn block(kind: u32, parts: &[&[u8]]) -> Vec<u8> {
-    let mut body = parts.concat();
-    body.resize(body.len().next_multiple_of(4), 0);
-    let length = (body.len() as u32 + 12).to_le_bytes();
-    [&kind.to_le_bytes()[..], &length, &body, &length].concat()
-}
-
 /// A pcapng file with a custom block before, between and after the packets.
 fn with_custom_blocks(frames: &[Frame]) -> Vec<u8> {
     /// The enterprise number for examples (RFC 5612).
     const ENTERPRISE: u32 = 32_473;
-    let custom = block(0xbad, &[&ENTERPRISE.to_le_bytes(), b"note"]);
-    let section = block(0x0a0d_0d0a, &[&0x1a2b_3c4d_u32.to_le_bytes(), &[1, 0, 0, 0], &[0xff; 8]]);
-    let interface = block(1, &[&[1, 0, 0, 0], &[0; 4]]);
+    let custom = pcapng_block(0xbad, &[ENTERPRISE], b"note");
+    let section = pcapng_block(0x0a0d_0d0a, &[0x1a2b_3c4d, 1, u32::MAX, u32::MAX], &[]);
+    let interface = pcapng_block(1, &[1, 0], &[]);
     let mut file = [section, interface, custom.clone()].concat();
     for (time, frame) in frames {
         let micros = time.as_micros() as u64;
         let length = frame.len() as u32;
-        let header = [0, (micros >> 32) as u32, micros as u32, length, length].map(u32::to_le_bytes);
-        file.extend(block(6, &[header.as_flattened(), frame]));
+        let header = [0, (micros >> 32) as u32, micros as u32, length, length];
+        file.extend(pcapng_block(6, &header, frame));
         file.extend(&custom);
     }
     file

@@ -170,11 +170,8 @@ fn a_second_pass_only_adds_what_comes_from_later_frames() {
         "haproxy-both-legs.pcap",
         "lookalike-offsets-partition-offline.pcap",
     ];
-    // In a second pass, Wireshark's TCP dissector keeps a segment that came before the retransmitted start of its message.
-    const REORDERED: &str = "slow-packet-loss.pcap";
 
     let mut captures = sample(sample(every_capture(), 2), 0);
-    captures.retain(|capture| name(capture) != REORDERED);
     captures.extend(["header-client-id.pcap", "docker-published-port.pcap"].map(bundled));
     in_parallel(&captures, |capture| {
         let file = tshark().readable_copy(capture);

@@ -21,11 +21,6 @@ use crate::harness::pdml::{self, Item, Pdus};
 use crate::harness::tshark::{stdout_and_stderr, tshark};
 use crate::harness::tshark_output::{remedy_lines, two_pass_output};
 
-/// The offline reader always reorders segments, but tshark only with this preference. It is not used everywhere, because
-/// it makes tshark lose messages after gaps and truncated packets.
-const IN_ORDER: [&str; 2] = ["-o", "tcp.reassemble_out_of_order:TRUE"];
-/// The captures in which segments arrive out of order.
-const OUT_OF_ORDER: [&str; 2] = ["tcp-out-of-order.pcap", "tcp-overlap.pcap"];
 /// Name fragments of the captures whose dissection depends heavily on earlier frames.
 const WITH_STATE: [&str; 6] = ["kafka", "problem", "correlation", "seg-", "tcp-", "duplicate"];
 /// A connection that begins with an invalid size prefix is only decoded with Decode As.
@@ -35,7 +30,6 @@ const DECODE_AS: [&str; 2] = ["-d", "tcp.port==9093,kraft"];
 fn options(capture: &Path) -> &'static [&'static str] {
     match name(capture) {
         BAD_SIZE_PREFIX_CAPTURE => &DECODE_AS,
-        name if OUT_OF_ORDER.contains(&name) => &IN_ORDER,
         _ => &[],
     }
 }

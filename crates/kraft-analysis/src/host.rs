@@ -1,10 +1,41 @@
 //! Records what only a host knows: what it has decrypted, skipped or evicted, and what its user has said about the bytes.
 
 use kraft_diagnosis::Engine;
-use kraft_net::{Segment, Side, starts_with_http_request};
+use kraft_net::{Framer, Segment, Side, TcpStream, starts_with_http_request};
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, NameKind, NameTable, PduId};
 
 use super::Analysis;
+
+/// For a host that reorders only some streams.
+impl Analysis {
+    /// Whether messages depend on the order of a stream's segments: it has Kafka or may be about to, and no truncated segments.
+    pub fn needs_order(&self, stream: &TcpStream) -> bool {
+        // The halves of a redirected connection are two conversations in Wireshark.
+        if stream.sidecar.is_some() {
+            return false;
+        }
+        let Some(id) = stream.connection else {
+            let Some(client) = stream.tcp.client else { return false };
+            let server = stream.addresses[client.other() as usize];
+            return self.state.may_be_kafka_server(server);
+        };
+        let connection = self.state.connection(id);
+        let may_be_read = match connection.undecrypted() {
+            // Until the handshake is over, nothing shows whether there are secrets.
+            Some(tls) => !tls.may_hide_messages(),
+            None => connection.is_readable() || connection.transport.is_kafka_at(u32::MAX),
+        };
+        may_be_read && !connection.transport.gaps.is_truncated
+    }
+
+    /// Swaps the framer of a direction with another one, so that a host can pass bytes from an earlier part of the stream.
+    pub fn swap_framer(&mut self, id: ConnectionId, sender: Side, framer: &mut Framer) {
+        std::mem::swap(
+            &mut self.state.connection_mut(id).transport.flows[sender as usize],
+            framer,
+        );
+    }
+}
 
 /// For both hosts.
 impl Analysis {

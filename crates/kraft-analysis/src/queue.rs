@@ -7,7 +7,7 @@
 
 use std::ops::Range;
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 use kraft_net::{Framer, Segment, Side, SnapLength, StreamKey, TcpHeader, proxy};
 use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
 use kraft_state::State;
@@ -124,6 +124,8 @@ pub struct Queue {
     pub batch: Batch,
     /// Only for the streams whose next segment can wait. A position is dropped if the analysis gets a segment directly.
     positions: HashMap<StreamKey, Position>,
+    /// The streams of which the host needs each segment at once.
+    excluded: HashSet<StreamKey>,
     /// A copy of that in the analysis. Only a payload that is not queued can change it.
     snap: SnapLength,
     /// The segment that the host is dissecting, if its header is queued.
@@ -143,7 +145,7 @@ impl Queue {
             // After a reset, the host has to begin a new conversation at the SYN-ACK. The first payload interrupts the queue
             // a moment later anyway.
             let is_syn_ack = header.is_syn && header.ack.is_some();
-            if header.length > 0 || is_syn_ack {
+            if header.length > 0 || is_syn_ack || self.excluded.contains(&key) {
                 self.interrupt();
                 return false;
             }
@@ -189,6 +191,16 @@ impl Queue {
         true
     }
 
+    /// Sets whether the host needs each further segment of a stream at once. `header` must not have been queued.
+    #[inline]
+    pub fn set_excluded(&mut self, header: &TcpHeader, is_excluded: bool) {
+        if is_excluded {
+            self.excluded.insert(StreamKey::of(header).0);
+        } else if !self.excluded.is_empty() {
+            self.excluded.remove(&StreamKey::of(header).0);
+        }
+    }
+
     /// Adds the end of a frame.
     #[inline]
     pub fn add_frame_end(&mut self, frame: FrameRef, capture_start: Timestamp) {
@@ -204,10 +216,14 @@ impl Queue {
         }
     }
 
-    /// Learns the position of the interrupted stream. Call this before the end of a frame is added, if `state` has seen all input.
-    pub fn resume(&mut self, state: &State) {
+    /// Learns the position of the interrupted stream, unless the host needs each of its segments at once. Call this before the end
+    /// of a frame is added, if `state` has seen all input.
+    pub fn resume(&mut self, state: &State, is_excluded: impl Fn(StreamKey) -> bool) {
         self.snap = state.capture.snap;
         let Some(key) = self.interrupted.take() else { return };
+        if is_excluded(key) {
+            return;
+        }
         if let Some(position) = Position::of(key, state) {
             self.positions.insert(key, position);
         }

@@ -17,20 +17,20 @@ const HOLE_TIMEOUT: TimeDelta = TimeDelta::from_secs(3);
 
 /// Consecutive bytes of one direction of a connection.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct StreamChunk<'a> {
+pub struct StreamChunk<'a> {
     /// The sequence number of the first byte.
-    pub(crate) sequence: u32,
+    pub sequence: u32,
     /// The captured bytes.
-    pub(crate) captured: &'a [u8],
+    pub captured: &'a [u8],
     /// The length on the wire, in bytes.
-    pub(crate) length: u32,
+    pub length: u32,
     /// The frame with which the bytes become readable.
-    pub(crate) frame_ref: FrameRef,
+    pub frame_ref: FrameRef,
 }
 
 impl<'a> StreamChunk<'a> {
     /// The chunk without its first `count` bytes. Returns `None` if no bytes remain.
-    pub(crate) fn skip(self, count: u32) -> Option<StreamChunk<'a>> {
+    pub fn skip(self, count: u32) -> Option<StreamChunk<'a>> {
         if count >= self.length {
             return None;
         }
@@ -43,7 +43,7 @@ impl<'a> StreamChunk<'a> {
     }
 
     /// The first `length` bytes of the chunk, which must have that many.
-    pub(crate) fn take(self, length: u32) -> StreamChunk<'a> {
+    pub fn take(self, length: u32) -> StreamChunk<'a> {
         let captured = &self.captured[..self.captured.len().min(length as usize)];
         StreamChunk {
             captured,
@@ -53,17 +53,17 @@ impl<'a> StreamChunk<'a> {
     }
 
     /// Whether all bytes were captured.
-    pub(crate) const fn is_whole(&self) -> bool {
+    pub const fn is_whole(&self) -> bool {
         self.captured.len() == self.length as usize
     }
 
     /// The sequence number after the last byte.
-    pub(crate) const fn end(&self) -> u32 {
+    pub const fn end(&self) -> u32 {
         self.sequence.wrapping_add(self.length)
     }
 
     /// The chunk in the form that the analysis takes.
-    pub(crate) fn to_segment(self) -> Segment<'a> {
+    pub fn to_segment(self) -> Segment<'a> {
         Segment {
             captured: self.captured,
             length: self.length,
@@ -128,7 +128,7 @@ impl OwnedChunk {
 
 /// Holds the out-of-order segments of one direction. Its methods pass each chunk that becomes readable to `deliver`.
 #[derive(Debug, Default)]
-pub(crate) struct ReorderBuffer {
+pub struct ReorderBuffer {
     /// The sequence number of the next byte to deliver, once it is known.
     next_seq: Option<u32>,
     /// The segments behind a hole, in sequence order.
@@ -141,7 +141,7 @@ pub(crate) struct ReorderBuffer {
 
 impl ReorderBuffer {
     /// Creates a buffer for a direction that starts at `first_seq`, or else with its first captured segment.
-    pub(crate) fn starting_at(first_seq: Option<u32>) -> ReorderBuffer {
+    pub fn starting_at(first_seq: Option<u32>) -> ReorderBuffer {
         ReorderBuffer {
             next_seq: first_seq,
             ..ReorderBuffer::default()
@@ -149,7 +149,7 @@ impl ReorderBuffer {
     }
 
     /// Adds a segment. `peer_ack` is the receiver's last acknowledgment number, if one was captured.
-    pub(crate) fn add(&mut self, chunk: StreamChunk, peer_ack: Option<u32>, deliver: &mut impl FnMut(StreamChunk)) {
+    pub fn add(&mut self, chunk: StreamChunk, peer_ack: Option<u32>, deliver: &mut impl FnMut(StreamChunk)) {
         let expected = *self.next_seq.get_or_insert(chunk.sequence);
         let distance = seq_distance(chunk.sequence, expected);
         if distance < -MAX_RETRANSMISSION_DISTANCE {
@@ -175,7 +175,7 @@ impl ReorderBuffer {
     }
 
     /// Skips the holes that the receiver has acknowledged with `ack`.
-    pub(crate) fn release_until(&mut self, ack: u32, deliver: &mut impl FnMut(StreamChunk)) {
+    pub fn release_until(&mut self, ack: u32, deliver: &mut impl FnMut(StreamChunk)) {
         self.release(|waiting| seq_distance(ack, waiting.sequence) >= 0, deliver);
     }
 
@@ -185,8 +185,13 @@ impl ReorderBuffer {
         self.waiting = VecDeque::new();
     }
 
+    /// The sequence number of the next byte to deliver, once it is known.
+    pub const fn next_seq(&self) -> Option<u32> {
+        self.next_seq
+    }
+
     /// Whether segments are waiting behind a hole.
-    pub(crate) fn has_hole(&self) -> bool {
+    pub fn has_hole(&self) -> bool {
         !self.waiting.is_empty()
     }
 

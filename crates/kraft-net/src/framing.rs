@@ -574,6 +574,11 @@ pub struct ExpectedPdus<'a> {
 }
 
 impl ExpectedPdus<'_> {
+    /// Whether a segment can be recognized as the start of a PDU without the bytes before it.
+    pub fn is_start(&self, segment: &Segment) -> bool {
+        self.classify(segment) >= PduStart::Aligned
+    }
+
     /// The offset at which a PDU most likely starts. The first `held_bytes` are a candidate from earlier segments.
     fn best_start(&self, segment: &Segment, held_bytes: u32) -> (u32, PduStart) {
         let of_first = self.classify(segment);

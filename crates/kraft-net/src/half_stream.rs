@@ -60,6 +60,23 @@ pub struct PayloadAnalysis {
     pub(crate) lost_since: Option<Timestamp>,
 }
 
+impl PayloadAnalysis {
+    /// Whether the segment has new bytes, although later ones or their acknowledgment were captured, or it overlaps others.
+    pub const fn is_out_of_order(&self) -> bool {
+        matches!(self.kind, PayloadKind::PartlyNew) || self.is_late
+    }
+
+    /// Whether the segment follows a hole, or [is out of order](Self::is_out_of_order).
+    pub const fn is_disordered(&self) -> bool {
+        self.follows_hole || self.is_out_of_order()
+    }
+
+    /// For a disordered segment that extends its direction to `end`: the sequence number that was expected instead.
+    pub fn missed_sequence(&self, end: u32) -> Option<u32> {
+        (self.is_disordered() && self.extension > 0).then(|| end.wrapping_sub(self.extension))
+    }
+}
+
 /// The information that an ACK provides.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AckAnalysis {

@@ -2,7 +2,7 @@
 
 use kraft_protocol::util::Timestamp;
 
-use super::half_stream::{PayloadAnalysis, PayloadKind};
+use super::half_stream::PayloadAnalysis;
 use super::tcp::TcpHeader;
 use crate::thresholds::{MAX_NORMAL_WAIT, TRANSIT};
 
@@ -43,7 +43,7 @@ impl SentPayload {
         let before = self.bytes();
         self.sequence_numbers += u64::from(extension);
         self.has_fin |= header.is_fin;
-        self.is_out_of_order |= analysis.kind == PayloadKind::PartlyNew || analysis.is_late;
+        self.is_out_of_order |= analysis.is_out_of_order();
         if header.length == 0 || extension == 0 {
             return;
         }

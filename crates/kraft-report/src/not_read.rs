@@ -50,7 +50,7 @@ impl fmt::Display for NotRead {
 pub enum NotReadReason {
     /// Connections use TLS, and their keys are missing.
     Encrypted,
-    /// Connections were decrypted, but only up to a packet that is missing or out of order.
+    /// Connections were decrypted, but only up to a packet that is missing.
     DecryptionStopped,
     /// Packets that reached their receiver are missing from the capture.
     PacketsMissing,
@@ -366,14 +366,8 @@ impl NotReadList<'_> {
             which = connections_to(count, first)
         );
         let remedy = match self.state.capture.coverage.frontend {
-            Frontend::CommandLine => {
-                "If packets are only out of order, tshark -o tcp.reassemble_out_of_order:TRUE reads on. \
-                 If one is missing, capture again with a larger buffer (dumpcap -B 64)"
-            }
-            Frontend::Gui => &format!(
-                "If packets are only out of order, turn on {REASSEMBLY_PREFERENCE}. \
-                 If one is missing, capture again with a larger buffer (Capture > Options)"
-            ),
+            Frontend::CommandLine => "Capture again with a larger buffer (dumpcap -B 64)",
+            Frontend::Gui => "Capture again with a larger buffer (Capture > Options)",
         };
         self.push(NotReadReason::DecryptionStopped, count, text, remedy);
     }

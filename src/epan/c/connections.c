@@ -250,14 +250,14 @@ restart_conversation(tvbuff_t *tvb, packet_info *pinfo)
     conversation_new(pinfo->num, &pinfo->dst, &pinfo->src, CONVERSATION_TCP, tvb_get_ntohs(tvb, 2), tvb_get_ntohs(tvb, 0), 0);
 }
 
-static void
+static kraft_tcp_hint
 report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, const proto_tree *tree, void *ip)
 {
     const kraft_ip_packet packet = ip_packet_of(tvb, pinfo, ip);
     kraft_tcp_hint hint;
 
     if (kraft_may_queue(pinfo, tree) && kraft_queue_header(&packet))
-        return;
+        return (kraft_tcp_hint){ 0 };
     hint = kraft_on_tcp_segment(&packet);
     if (hint.may_open)
         kraft_enable_postdissector();
@@ -265,6 +265,7 @@ report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, const proto_tree *tree, vo
         restart_conversation(tvb, pinfo);
     if (hint.resumes || hint.implied_port)
         reclaim_conversation(pinfo, tvb_get_ntohs(tvb, 0), tvb_get_ntohs(tvb, 2), hint);
+    return hint;
 }
 
 static void
@@ -282,9 +283,11 @@ static dissector_handle_t tcp_handle, icmp_handle, icmpv6_handle;
 static int
 dissect_tcp_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
+    kraft_tcp_hint hint = { 0 };
+
     if (is_reported(pinfo))
-        report_tcp_segment(tvb, pinfo, tree, data);
-    return call_dissector_only(tcp_handle, tvb, pinfo, tree, data);
+        hint = report_tcp_segment(tvb, pinfo, tree, data);
+    return kraft_call_tcp(tcp_handle, hint, tvb, pinfo, tree, data);
 }
 
 static int

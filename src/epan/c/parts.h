@@ -100,7 +100,8 @@ typedef struct {
     guint session_timeout_ms;
     kraft_bool verifies_all_records;
     const char *schemas;
-    gboolean has_schemas; /* when the file was opened */
+    gboolean has_schemas;            /* when the file was opened */
+    gboolean has_relative_sequences; /* in TCP, when the file was opened */
 } kraft_preferences;
 
 extern kraft_preferences kraft_prefs;
@@ -138,6 +139,11 @@ kraft_frame_time kraft_frame_time_of(const packet_info *pinfo);
 guint32 kraft_ip_length(const packet_info *pinfo);
 kraft_packet kraft_packet_of(packet_info *pinfo);
 kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
+
+/* reordering.c: passes segments to TCP's reassembly in order */
+int kraft_call_tcp(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
+    void *data);
+void kraft_clear_reordered_segments(void);
 
 /* connections.c: finds the connection of a packet, and passes each TCP header to Rust */
 guint32 kraft_connection_of(packet_info *pinfo);

@@ -79,11 +79,13 @@ void
 kraft_start_analysis(void)
 {
     const gboolean reassembles = kraft_prefs.desegment && tcp_preference("desegment_tcp_streams", TRUE);
+    const gboolean analyzes_sequences = tcp_preference("analyze_sequence_numbers", TRUE);
 
     controller_ports = range_copy(wmem_file_scope(), prefs_get_range_value("kraft", "tcp.port"));
     kraft_file_opened(controller_ports, prefs_get_range_value("kraft", "tls.port"), kraft_prefs.session_timeout_ms,
-        kraft_prefs.verifies_all_records, reassembles, tcp_preference("reassemble_out_of_order", FALSE),
-        topic_names_file ? topic_names_file : "");
+        kraft_prefs.verifies_all_records, reassembles, analyzes_sequences && tcp_preference("reassemble_out_of_order", FALSE),
+        tcp_preference("check_checksum", FALSE), topic_names_file ? topic_names_file : "");
+    kraft_prefs.has_relative_sequences = analyzes_sequences && tcp_preference("relative_sequence_numbers", TRUE);
     range_foreach(broker_ports, add_broker_port, NULL);
     kraft_prefs.has_schemas = kraft_prefs.schemas && kraft_prefs.schemas[0] != '\0';
     kraft_set_schemas(kraft_prefs.has_schemas ? kraft_prefs.schemas : NULL);

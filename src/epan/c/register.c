@@ -44,6 +44,7 @@ on_file_open(void)
     kraft_check_subdissectors();
     kraft_clear_connection_cache();
     kraft_clear_fragments();
+    kraft_clear_reordered_segments();
     kraft_reset_first_pass();
     kraft_reset_capture_start();
 }

@@ -179,6 +179,15 @@ impl Connection {
         flow.advance(segment, &expected)
     }
 
+    /// Whether a segment of `sender` can be recognized as the start of a PDU without the bytes before it.
+    pub fn starts_pdu(&self, sender: Side, segment: &Segment) -> bool {
+        let expected = ExpectedPdus {
+            from_client: self.client.or(self.expected_client).map(|client| client == sender),
+            pending_api: &|id| self.exchanges.api_of(id),
+        };
+        expected.is_start(segment)
+    }
+
     /// Gives up a connection that was only found by its port, if a direction starts with bytes that cannot be Kafka.
     ///
     /// Call this only in the first pass. Once a request was seen, the connection is never released. `from_client` is
