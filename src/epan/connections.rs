@@ -98,6 +98,29 @@ fn track_segment(header: &TcpHeader, captured: &[u8], frame: FrameRef, plugin: &
     }
 }
 
+/// Returns the next bytes that TCP has to dissect in the current frame. They are valid until the next call, and empty after
+/// the last ones. The shim must ask until then.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_next_delivery() -> sys::kraft_delivery {
+    let next = with_plugin(|plugin| {
+        let delivery = plugin.reordering.advance(&mut plugin.analysis);
+        plugin.request_frames.is_reordered = delivery.is_some();
+        let delivery = delivery?;
+        plugin.delivered_frames.clear();
+        let shown = delivery.frames.iter().filter_map(|frame| plugin.frames.shown(*frame));
+        plugin.delivered_frames.extend(shown);
+        Some(sys::kraft_delivery {
+            bytes: delivery.bytes.as_ptr(),
+            length: delivery.bytes.len() as u32,
+            sequence: delivery.sequence,
+            is_reversed: c_int::from(delivery.is_reversed),
+            frames: plugin.delivered_frames.as_ptr(),
+            frame_count: plugin.delivered_frames.len() as u32,
+        })
+    });
+    next.flatten().unwrap_or_default()
+}
+
 /// The connection to which the payload of the current segment belongs in the first pass: usually `connection`, but
 /// repeated bytes go to a separate connection.
 #[unsafe(no_mangle)]

@@ -1,21 +1,18 @@
 //! Decides when Wireshark's TCP reassembly gets the bytes of segments that are out of order. `reordering.c` passes them.
 //!
 //! The segments behind a hole wait in the [`ReorderBuffer`] of `kraftshark`, until the hole is filled or acknowledged. But the
-//! plugin cannot go back to their frames, nor dissect anything after the last frame. So a segment that starts with a message
+//! plugin cannot go back to their frames, nor dissect anything after the last frame. So a message that can be recognized
 //! *overtakes* the hole, unless its connection has already had segments out of order. The bytes before it become a [`Run`] of
 //! their own, which a late segment can still complete.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ffi::c_int;
 
 use foldhash::HashMap;
 use kraft_analysis::Analysis;
 use kraft_capture::{ReorderBuffer, StreamChunk};
-use kraft_net::{Framer, Side, StreamKey, TcpHeader, TcpStream, TrackedSegment, seq_distance};
+use kraft_net::{Framer, MAX_SIZE, Side, StreamKey, TcpHeader, TcpStream, TrackedSegment, find_produce, seq_distance};
 use kraft_protocol::util::ConnectionId;
-
-use super::session::with_plugin;
-use super::sys;
+use kraft_state::Connection;
 
 /// The number of overtaken holes in one direction that may be open at a time. Further segments wait.
 const MAX_OVERTAKEN: usize = 64;
@@ -67,17 +64,17 @@ struct Run {
 }
 
 /// Consecutive bytes that TCP gets as if they were one segment.
-struct Delivery {
+pub(super) struct Delivery {
     key: StreamKey,
     sender: Side,
     /// Whether `sender` is the receiver of the current segment.
-    is_reversed: bool,
+    pub(super) is_reversed: bool,
     /// The end of the overtaken run to which the bytes belong, if there is one.
     run_end: Option<u32>,
-    sequence: u32,
-    bytes: Vec<u8>,
+    pub(super) sequence: u32,
+    pub(super) bytes: Vec<u8>,
     /// The frames that have carried the bytes.
-    frames: Vec<u32>,
+    pub(super) frames: Vec<u32>,
 }
 
 /// Joins the chunks that become readable in one direction.
@@ -215,18 +212,34 @@ impl Arrival<'_> {
         self.header.length > 0 && self.chunk.is_none()
     }
 
+    /// The offset from which a chunk behind a hole is readable without the bytes before it, if there is one.
+    fn overtaking_offset(&self, chunk: StreamChunk, connection: &Connection) -> Option<u32> {
+        let TrackedSegment { sender, analysis, .. } = *self.tracked;
+        if !connection.is_plaintext() {
+            return None;
+        }
+        // A hole in both directions at once means that the capture has lost packets, or was filtered.
+        let is_capture_gap = analysis.payload.follows_hole && analysis.ack.acks_unseen;
+        if is_capture_gap || connection.starts_pdu(sender, &chunk.to_segment()) {
+            return Some(0);
+        }
+        if connection.client != Some(sender) {
+            return None;
+        }
+        find_produce(chunk.captured, MAX_SIZE)
+    }
+
     /// Adds the segment to the direction of its sender.
     fn add_to(&self, direction: &mut DisorderedDirection, analysis: &Analysis, writer: &mut DeliveryWriter) {
         let sender = self.tracked.sender;
         let ack = self.stream.tcp.ack_for(sender);
-        // A hole in both directions at once means that the capture has lost packets, or was filtered.
-        let is_capture_gap = self.tracked.analysis.payload.follows_hole && self.tracked.analysis.ack.acks_unseen;
         if let Some(chunk) = self.chunk {
             let may_overtake = !self.expects_retransmission() && direction.may_be_overtaken_by(chunk, ack);
             if let (Some(id), true) = (self.stream.connection, may_overtake) {
                 let connection = analysis.state().connection(id);
-                if connection.is_plaintext() && (is_capture_gap || connection.starts_pdu(sender, &chunk.to_segment())) {
-                    direction.overtake(chunk.sequence, connection.transport.flows[sender as usize]);
+                if let Some(offset) = self.overtaking_offset(chunk, connection) {
+                    let framer = connection.transport.flows[sender as usize];
+                    direction.overtake(chunk.sequence.wrapping_add(offset), framer);
                 }
             }
             direction.add(chunk, ack, writer);
@@ -264,7 +277,7 @@ impl Reordering {
         self.replaces_payload
     }
 
-    /// Whether the shim has to call [`kraft_next_delivery`] for the current segment.
+    /// Whether the current segment has made bytes readable.
     pub(super) fn has_deliveries(&self) -> bool {
         !self.pending.is_empty()
     }
@@ -392,7 +405,7 @@ impl Reordering {
     }
 
     /// Ends the current delivery, and begins the next one.
-    fn advance(&mut self, analysis: &mut Analysis) -> Option<&Delivery> {
+    pub(super) fn advance(&mut self, analysis: &mut Analysis) -> Option<&Delivery> {
         self.swap_framers(analysis);
         self.current = self.pending.pop_front();
         self.swap_framers(analysis);
@@ -431,27 +444,4 @@ fn forget_settled(directions: &mut [Option<DisorderedDirection>; 2], arrival: &A
             *slot = None;
         }
     }
-}
-
-/// Returns the next bytes that TCP has to dissect in the current frame. They are valid until the next call, and empty after
-/// the last ones. The shim must ask until then.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_next_delivery() -> sys::kraft_delivery {
-    let next = with_plugin(|plugin| {
-        let delivery = plugin.reordering.advance(&mut plugin.analysis);
-        plugin.request_frames.is_reordered = delivery.is_some();
-        let delivery = delivery?;
-        plugin.delivered_frames.clear();
-        let shown = delivery.frames.iter().filter_map(|frame| plugin.frames.shown(*frame));
-        plugin.delivered_frames.extend(shown);
-        Some(sys::kraft_delivery {
-            bytes: delivery.bytes.as_ptr(),
-            length: delivery.bytes.len() as u32,
-            sequence: delivery.sequence,
-            is_reversed: c_int::from(delivery.is_reversed),
-            frames: plugin.delivered_frames.as_ptr(),
-            frame_count: plugin.delivered_frames.len() as u32,
-        })
-    });
-    next.flatten().unwrap_or_default()
 }

@@ -181,7 +181,11 @@ fn a_message_after_a_dropped_one_stays_in_its_frame() {
 #[test]
 fn messages_stop_waiting_when_their_hole_is_acknowledged() {
     let mut writer = CaptureWriter::new();
-    let mut connection = opened(&mut writer, 50_000);
+    let mut connection = writer.open(50_000, BROKER_PORT);
+    // After these swapped segments, all messages wait behind a hole.
+    let first = request(VERSION, 1, "shop", 2000);
+    send_segments(&mut writer, &mut connection, &Vec::from_iter(first.chunks(MSS)), [1, 0]);
+    respond(&mut writer, &mut connection, [1]);
     let bytes: Vec<u8> = (2..=4).flat_map(|id| request(VERSION, id, "shop", 2000)).collect();
     let segments = Vec::from_iter(bytes.chunks(1000));
     send_segments(
