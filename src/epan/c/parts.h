@@ -100,7 +100,8 @@ typedef struct {
     guint session_timeout_ms;
     kraft_bool verifies_all_records;
     const char *schemas;
-    gboolean has_schemas; /* when the file was opened */
+    gboolean has_schemas;            /* when the file was opened */
+    gboolean has_relative_sequences; /* in TCP, when the file was opened */
 } kraft_preferences;
 
 extern kraft_preferences kraft_prefs;
@@ -131,10 +132,18 @@ dissector_handle_t *kraft_tls_app_handle(const kraft_caller *caller, void *data)
 /* packets.c: describes the current packet for Rust */
 gboolean kraft_source_is_b(packet_info *pinfo);
 gint64 kraft_nanoseconds(const nstime_t *time);
+gboolean kraft_has_time(const packet_info *pinfo);
+void kraft_reset_capture_start(void);
+void kraft_report_untimed_frame(const packet_info *pinfo);
 kraft_frame_time kraft_frame_time_of(const packet_info *pinfo);
 guint32 kraft_ip_length(const packet_info *pinfo);
 kraft_packet kraft_packet_of(packet_info *pinfo);
 kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
+
+/* reordering.c: passes segments to TCP's reassembly in order */
+int kraft_call_tcp(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
+    void *data);
+void kraft_clear_reordered_segments(void);
 
 /* connections.c: finds the connection of a packet, and passes each TCP header to Rust */
 guint32 kraft_connection_of(packet_info *pinfo);
@@ -164,6 +173,9 @@ int kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tre
 
 /* dns.c: finds failed DNS lookups */
 void kraft_register_dns(void);
+
+/* networks.c: lets Wireshark read the VXLAN and the BIG TCP of Linux */
+void kraft_register_networks(void);
 
 /* topics.c: passes keys and values to subdissectors */
 gboolean kraft_has_subdissectors(void);
