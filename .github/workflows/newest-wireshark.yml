@@ -14,5 +14,5 @@ jobs:
     container: "archlinux:latest"
     steps:
       - run: pacman --sync --refresh --sysupgrade --noconfirm git
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: ./install.sh --test

@@ -1,5 +1,5 @@
 # Runs the project's own scripts on the machines of a public forge, and the official Wireshark for Windows and macOS with the plugin.
-# A tag starting with v makes a release, if the jobs with fixed versions pass. The others depend on what Debian unstable, Chocolatey,
+# A tag starting with v makes a release, if the jobs with fixed versions pass. The others depend on what Debian unstable, wireshark.org,
 # Homebrew and the database of advisories have that day, so they do not block it.
 name: Test and release
 on:
@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     container: {image: "rust:1.95-bookworm", options: --privileged} # as for `linux`
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: rustup component add clippy rustfmt
       - run: .ci/run
 
@@ -28,19 +28,19 @@ jobs:
     # The tests of cost have numbers only for this Rust and for Debian 12's Wireshark (tests/instructions.txt).
     container: {image: "rust:1.95-bookworm", options: --privileged}
     steps:
-      - uses: actions/checkout@v4
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/checkout@v6
+      - uses: mamba-org/setup-micromamba@v3
       - run: rustup component add clippy rustfmt
       - run: .ci/run lint test gui spark bench sweeps fuzz no-plugin installed 4.0 4.4 windows
         env: {KRAFT_CHROOTS: target/chroots}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with: {name: texts-stable, path: target/chroots/texts}
 
   # Wireshark 4.2, with the two commands of the README.
   ubuntu:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: ./install.sh
       - run: ./install.sh --test
 
@@ -48,14 +48,14 @@ jobs:
   licenses:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - uses: EmbarkStudios/cargo-deny-action@v2
         with: {arguments: --locked, command: check licenses}
 
   advisories:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - uses: EmbarkStudios/cargo-deny-action@v2
         with: {arguments: --locked, command: check advisories}
 
@@ -65,10 +65,10 @@ jobs:
     container: {image: "debian:12", options: --privileged}
     steps:
       - run: apt-get update && apt-get install --yes git ca-certificates
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: .ci/matrix 4.6
         env: {KRAFT_CHROOTS: target/chroots}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with: {name: texts-unstable, path: target/chroots/texts, if-no-files-found: error}
 
   # All archives are built from these headers.
@@ -76,9 +76,9 @@ jobs:
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: packaging/headers target/headers
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with: {name: headers, path: target/headers}
 
   # The archive is built with an old glibc, so that it runs on most systems. The LLVM is that of this Rust.
@@ -87,12 +87,12 @@ jobs:
     runs-on: ubuntu-24.04
     container: "rust:1.95-bookworm"
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
         with: {name: headers, path: target/headers}
       - run: apt-get update && apt-get install --yes --no-install-recommends llvm-22
       - run: packaging/release linux target/headers/*
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with: {name: files-linux, path: target/release-files}
 
   windows-archive:
@@ -101,11 +101,11 @@ jobs:
     container: "debian:13"
     steps:
       - run: apt-get update && apt-get install --yes git ca-certificates
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
         with: {name: headers, path: target/headers}
       - run: packaging/release windows target/headers/4.4 target/headers/4.6
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with: {name: files-windows, path: target/release-files}
 
   static:
@@ -117,10 +117,10 @@ jobs:
       - run: >-
           apt-get install --yes --no-install-recommends git ca-certificates cargo gcc libc6-dev llvm-19 libclang-rt-19-dev
           gcc-aarch64-linux-gnu libc6-dev-arm64-cross libstd-rust-dev:arm64
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: packaging/static aarch64
       - run: KRAFT_PROFILE=target/static/files/kraftshark.profdata packaging/static
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with: {name: files-static, path: target/static/files}
 
   windows:
@@ -131,12 +131,16 @@ jobs:
       fail-fast: false
       matrix: {wireshark: ["4.4", "4.6"]}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
         with: {name: files-windows, path: target/files}
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with: {path: target/texts, pattern: "texts-*", merge-multiple: true}
-      - run: choco install wireshark --yes --no-progress --version (Get-Content target/texts/${{ matrix.wireshark }}/version)
+      # The version must be Debian's, and only Wireshark's own archive has every release.
+      - run: |
+          $version = Get-Content target/texts/${{ matrix.wireshark }}/version
+          Invoke-WebRequest "https://www.wireshark.org/download/win64/all-versions/Wireshark-$version-x64.exe" -OutFile target/setup.exe
+          exit (Start-Process target/setup.exe -ArgumentList /S -Wait -PassThru).ExitCode
       - run: unzip target/files/*.zip -d target
         shell: bash
       - run: echo. | target\wireshark-kraft-windows\install.cmd
@@ -158,16 +162,16 @@ jobs:
       fail-fast: false
       matrix: {machine: [macos-15, macos-15-intel]}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
         with: {name: headers, path: target/headers}
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with: {path: target/texts, pattern: "texts-*", merge-multiple: true}
       - run: brew install pkgconf glib
       - run: packaging/macos/build target/headers/*
       - run: unzip target/release-files/*.zip -d target
       - run: python3 .ci/compare.py check-reports target/texts/4.4 target/wireshark-kraft-macos/kraftshark
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with: {name: "files-${{ matrix.machine }}", path: target/release-files}
       - run: brew install --cask wireshark-app
       - run: sh target/wireshark-kraft-macos/install.sh
@@ -183,8 +187,8 @@ jobs:
     runs-on: ubuntu-24.04
     permissions: {contents: write}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
         with: {path: files, pattern: "files*", merge-multiple: true}
       - run: cd files && sha256sum -- *kraft* > SHA256SUMS
       - run: git fetch --tags --force # the tag's message has the release notes
