@@ -8,6 +8,7 @@ use expect_test::expect;
 use kraft_capture::{ReadStep, Reader, report_from};
 use kraft_report::{NotRead, Report, Verdict};
 use kraft_testing::capture_writer::{CaptureWriter, End, with_ports_mapped};
+use kraft_testing::extracts::extract_with;
 use kraft_testing::files::{empty_folder, in_repository, write_file};
 use kraft_testing::frames::{Frame, frames_in, pcap};
 use kraft_testing::produce;
@@ -396,4 +397,14 @@ fn a_key_log_may_be_a_pipe_that_stays_open() {
     let _writer = fs::File::options().read(true).write(true).open(&path).unwrap();
     fs::write(&path, unrelated_keys(1)).unwrap();
     assert_eq!(not_read_live(&path, |keys| fs::write(&path, keys).unwrap()), "");
+}
+
+#[test]
+fn a_capture_that_begins_after_key_updates_is_read_and_extracted() {
+    const CAPTURE: &str = "tests/captures/late-start-after-key-update.pcap";
+    let with_keys = || Reader::new().keys(in_repository(CAPTURE).with_extension("keys"));
+
+    let (extract, _, written) = extract_with(with_keys(), CAPTURE, &kraft_capture::ExtractTarget::All);
+    assert_eq!(extract.source.capture.records_produced, Some(9));
+    assert_eq!(written.capture.records_produced, Some(9));
 }
