@@ -178,9 +178,9 @@ fn a_steady_connection_fills_bounded_batches() {
         batchings.with_small_batches,
     ];
     let expected = if has_second_cpu() {
-        [(1998, 3, 0), (1998, 73, 71), (1998, 2002, 2000)]
+        [(1998, 4, 0), (1998, 85, 83), (1998, 2002, 2000)]
     } else {
-        [(1998, 3, 0), (1998, 3, 0), (1998, 2000, 0)]
+        [(1998, 4, 0), (1998, 4, 0), (1998, 2000, 0)]
     };
     assert_eq!(all.map(|it| (it.messages, it.batches, it.lent_batches)), expected);
 }

@@ -39,6 +39,9 @@ pub(crate) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, eng
     let server = connection.endpoints[session.client.other() as usize];
 
     endpoint::on_encrypted_response(session, &mut recorder(host, server, at, state, engine));
+    if let Some((_, balancer)) = connection.balancer {
+        endpoint::on_encrypted_response(session, &mut recorder(balancer.host, server, at, state, engine));
+    }
 
     let may_be_bootstrapping = session.has_client_hello && session.responses <= MAX_BOOTSTRAP_REQUESTS;
     let previous = state.clients.encrypted.contacts.get(&host);
@@ -78,7 +81,9 @@ pub(crate) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, 
     );
     if event == TcpEvent::Closed && frame.sender == client {
         if session.is_overdue(now) && state.awaited_on(connection, request.started_at) != Some(Awaited::Ack) {
-            state.clients.encrypted.abandoned_at.insert(path, now);
+            // The next connection is accepted before its PROXY header names a client.
+            let sender = connection.packet_endpoints()[client as usize].host;
+            state.clients.encrypted.abandoned_at.insert((sender, path.1), now);
         }
         return;
     }

@@ -124,7 +124,7 @@ fn on_tcp_event(
     engine: &mut Engine,
 ) {
     let at = frame.frame_ref;
-    let endpoints = frame.addresses.map(|address| state.names.endpoint(address));
+    let endpoints = endpoints_of_event(frame, client_side, id, state);
     let network_event = NetworkEvent::Tcp(event);
     let mut context = event_context(&network_event, at, endpoints, client_side, id, state);
     context.tcp = Some(frame);
@@ -157,7 +157,10 @@ fn on_tcp_event(
         }
         // A large request may be lost because of its size, and not because the connection was idle.
         (TcpEvent::DataRetransmitted, Some(id)) if frame.lost_segment_size[frame.sender as usize] < LARGE_SEGMENT => {
-            let path = (client.host, server);
+            let path = (
+                state.connection(id).packet_endpoints()[client_side as usize].host,
+                server,
+            );
             if let Some(request) = request_lost_after_idle(state.connection(id), at.time) {
                 state.clients.lost_requests.insert(path, (id, request));
             } else {
@@ -173,6 +176,23 @@ fn on_tcp_event(
             state.record_broker_disconnect(id, frame.sender == client_side, at);
         }
     }
+}
+
+/// The addresses that a TCP event concerns, indexed by side. The client is the one in a PROXY header, unless the server may
+/// have rejected that header, which would be the load balancer's problem.
+fn endpoints_of_event(frame: &TcpFrame, client_side: Side, id: Option<ConnectionId>, state: &State) -> [Endpoint; 2] {
+    let mut endpoints = frame.addresses.map(|address| state.names.endpoint(address));
+    let Some(client) = id.and_then(|id| state.connection(id).proxied_client()) else {
+        return endpoints;
+    };
+    let server_side = client_side.other() as usize;
+    // A FIN counts as one byte.
+    let has_responded = frame.sent[server_side] > Some(1);
+    let server = state.endpoints.servers.all.get(&endpoints[server_side]);
+    if has_responded || server.is_some_and(|server| server.accepts_proxy_header) {
+        endpoints[client_side as usize] = client;
+    }
+    endpoints
 }
 
 /// Records that a SYN has got an error (RST or ICMP), or no response.
@@ -282,6 +302,9 @@ fn on_tls_event(
     if matches!(event, NetworkEvent::Tls(TlsEvent::Established)) && !connection.transport.gaps.may_hide_response() {
         state.clients.encrypted.lost_requests.remove(&(client.host, server));
         state.clients.encrypted.established.insert(client.host, ());
+        if state.connection(id).transport.has_proxy_header {
+            state.endpoints.servers.all.entry(server).accepts_proxy_header = true;
+        }
         state.classify_tls_tunnel(id, client_side);
     }
     if let (Some(ends), NetworkEvent::Tls(TlsEvent::Established | TlsEvent::Failed(_))) = (surveyed, event) {

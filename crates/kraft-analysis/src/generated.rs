@@ -261,6 +261,11 @@ impl<'a> AnnotatedPdu<'a> {
             let status = analysis.state.connections.copies.status(dissection.id?);
             status.is_copy().then_some(Present)
         });
+        if sink.wants(generated::PROXIED_CLIENT, Shown) {
+            if let Some(client) = analysis.state.connection(self.pdu.connection).proxied_client() {
+                sink.add(generated::PROXIED_CLIENT, Shown, Text(&self.names().bytes(client.host)));
+            }
+        }
         sink.offer(link, Shown, || Some(Frame(dissection.counterpart?.frame)));
 
         if let Some(time) = dissection.response_time {

@@ -122,6 +122,11 @@ impl Analysis {
         let is_tls = stream.is_some_and(|stream| stream.tcp.is_tls);
         let sent = stream.map(|stream| stream.to_frame(&segment.tracked).sent);
         let total_sent: u64 = sent.into_iter().flatten().flatten().map(u64::from).sum();
+        // A PROXY header in a segment of its own is no missed start.
+        let proxy_header = stream.map_or(0, |stream| {
+            stream.tcp.sent[segment.tracked.sender as usize].proxy_header
+        });
+        let total_sent = total_sent.saturating_sub(proxy_header.saturating_sub(segment.header.proxy_header).into());
 
         let connection = state.connection_mut(connection);
         if let Some(reader) = tls_reader {
@@ -246,10 +251,15 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
 
     // If the other NAT leg has just been demoted to a copy, this segment was already processed on that leg.
     let is_duplicate = stream.is_copy() || tracked.demoted.is_some();
+    let proxied_client = stream.tcp.proxied_client;
     // Without the TCP handshake, the first request may come before the original address of its server is known.
     if let (Some(sidecar), None) = (stream.sidecar, state.connection(id).copy.sidecar) {
         state.connection_mut(id).endpoints = stream.addresses.map(|address| state.names.endpoint(address));
+        state.connection_mut(id).balancer = None;
         state.connection_mut(id).copy.sidecar = Some(state.names.endpoint(sidecar));
+    }
+    if let Some((side, client)) = proxied_client {
+        state.record_proxied_client(id, side, client.address());
     }
     let connection = state.connection_mut(id);
     connection.copy.is_duplicate = is_duplicate;

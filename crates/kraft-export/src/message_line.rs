@@ -62,6 +62,9 @@ impl<'a> MessageLine<'a> {
         let [source, destination] = self.addresses();
         let mut client = String::new();
         write_text(self.client_id().as_deref().unwrap_or("-").as_bytes(), &mut client);
+        if let Some(address) = self.proxied_client() {
+            client += &format!("@{}", address.ip());
+        }
         write!(out, "{frame:6}  {hour:02}:{minute:02}:{second:02}.{milli:03}  ")?;
         write!(out, "{source} > {destination}  {client}  {info}")?;
         if let Some(time) = self.dissection.response_time {
@@ -80,8 +83,15 @@ impl<'a> MessageLine<'a> {
     /// The sender and the receiver.
     fn addresses(&self) -> [SocketAddr; 2] {
         let state = self.analysis.state();
-        let endpoints = state.connection(self.pdu.connection).endpoints;
+        let endpoints = state.connection(self.pdu.connection).packet_endpoints();
         [self.pdu.sender, self.pdu.sender.other()].map(|side| state.names.socket_address(endpoints[side as usize]))
+    }
+
+    /// The client behind a load balancer, from the PROXY header of the connection.
+    fn proxied_client(&self) -> Option<SocketAddr> {
+        let state = self.analysis.state();
+        let client = state.connection(self.pdu.connection).proxied_client()?;
+        Some(state.names.socket_address(client))
     }
 
     /// Each topic in the message once. One whose name is unknown has its id, so that no row loses its topic.
@@ -153,6 +163,9 @@ impl<'a> MessageLine<'a> {
         json.entry("time", &pdu.frame.time);
         json.entry("source", &Address(source));
         json.entry("destination", &Address(destination));
+        if let Some(client) = self.proxied_client() {
+            json.entry("client_address", &Address(client));
+        }
         if dissection.direction == Direction::Request {
             json.entry("direction", "request");
         } else {

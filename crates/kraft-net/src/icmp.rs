@@ -52,6 +52,7 @@ impl QuotedSegment {
             length: 0,
             is_tls: false,
             proxy_header: 0,
+            proxied_client: None,
             is_size_prefixed: false,
             icmp_error: Some(error),
         };

@@ -95,6 +95,8 @@ pub struct TcpHeader {
     pub is_tls: bool,
     /// The length in bytes of the PROXY protocol header at the start of the payload, or 0.
     pub proxy_header: u32,
+    /// The client that this PROXY header names.
+    pub(crate) proxied_client: Option<proxy::ProxiedClient>,
     /// Whether the first four bytes of the payload are the length of its rest, as if it were one Kafka message.
     pub(crate) is_size_prefixed: bool,
     /// `None` unless the frame is an ICMP error, which only quotes this SYN.
@@ -106,6 +108,7 @@ impl TcpHeader {
     pub fn new(ip: IpHeader, tcp: &TcpSlice, length: u32) -> TcpHeader {
         let (scale, tsval) = read_options(tcp.options());
         let ack = tcp.acknowledgment_number();
+        let proxy_header = proxy::header_length(tcp.payload());
         TcpHeader {
             source: SocketAddr::new(ip.source, tcp.source_port()),
             destination: SocketAddr::new(ip.destination, tcp.destination_port()),
@@ -120,7 +123,11 @@ impl TcpHeader {
             tsval,
             length,
             is_tls: detect_foreign_protocol(tcp.payload()) == Some(ForeignProtocol::Tls),
-            proxy_header: proxy::header_length(tcp.payload()),
+            proxy_header,
+            proxied_client: match proxy_header {
+                0 => None,
+                length => proxy::ProxiedClient::read(&tcp.payload()[..length as usize]),
+            },
             is_size_prefixed: length > 4 && tcp.payload().starts_with(&(length - 4).to_be_bytes()),
             icmp_error: None,
         }

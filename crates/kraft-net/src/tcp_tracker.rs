@@ -6,6 +6,7 @@ use kraft_protocol::util::{TimeDelta, Timestamp};
 use super::gaps::StreamGaps;
 use super::half_stream::{AckAnalysis, HalfStream, PayloadAnalysis, PayloadKind, Transmission};
 use super::payload::SentPayload;
+use super::proxy::ProxiedClient;
 use super::recognize::Side;
 use super::sequence::seq_distance;
 use super::tcp::{TcpEvent, TcpHeader, WindowScale, seen};
@@ -76,6 +77,8 @@ pub struct TcpTracker {
     pub is_tls: bool,
     /// Whether the client's first data was a PROXY protocol header.
     pub(super) has_proxy_header: bool,
+    /// The side that has begun with a PROXY protocol header, and the client that it names.
+    pub proxied_client: Option<(Side, ProxiedClient)>,
     /// The sequence numbers of each direction.
     pub(super) halves: [HalfStream; 2],
     /// The amount of payload in each direction.
@@ -366,6 +369,15 @@ impl TcpTracker {
         if is_first_data && self.client == Some(sender) {
             self.is_tls = header.is_tls;
             self.has_proxy_header = header.proxy_header > 0;
+        }
+        if let Some(client) = header.proxied_client {
+            // A header that the network has lost comes after later data.
+            let is_at_start = self
+                .first_byte(sender)
+                .map_or(is_first_data, |first| first == header.payload_seq());
+            if is_at_start && self.client != Some(sender.other()) {
+                self.proxied_client = Some((sender, client));
+            }
         }
         self.peer_responds |= is_first_data && self.client.is_some();
         self.has_empty_ack |= flags == seen::ACK;

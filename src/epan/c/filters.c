@@ -36,8 +36,17 @@ static char *
 filter_for(const packet_info *pinfo, const char *name)
 {
     field_info *item = selected_field(pinfo, name);
+    char *filter = item ? proto_construct_match_selected_string(item, NULL) : NULL;
+    char **parts;
 
-    return item ? proto_construct_match_selected_string(item, NULL) : NULL;
+    if (!filter)
+        return NULL;
+    /* Wireshark 4.0 expands macros even in quotes. */
+    parts = g_strsplit(filter, "$", -1);
+    g_free(filter);
+    filter = g_strjoinv("\\x24", parts);
+    g_strfreev(parts);
+    return filter;
 }
 
 static kraft_bool
@@ -53,12 +62,17 @@ client_filter(packet_info *pinfo USER_DATA_PARAMETER)
     const gboolean is_response = selected_field(pinfo, "kraft.response_to") != NULL;
     const address *host = is_response ? &pinfo->net_dst : &pinfo->net_src;
     char *of_id = filter_for(pinfo, "kraft.client_id");
+    char *of_host;
     char *filter;
 
     if (!of_id || (host->type != AT_IPv4 && host->type != AT_IPv6))
         return of_id;
-    filter = g_strdup_printf("%s and %s == %s", of_id, host->type == AT_IPv4 ? "ip.addr" : "ipv6.addr",
-        address_to_str(pinfo->pool, host));
+    of_host = filter_for(pinfo, "kraft.proxied_client");
+    if (!of_host)
+        of_host = g_strdup_printf("%s == %s", host->type == AT_IPv4 ? "ip.addr" : "ipv6.addr",
+            address_to_str(pinfo->pool, host));
+    filter = g_strdup_printf("%s and %s", of_id, of_host);
+    g_free(of_host);
     g_free(of_id);
     return filter;
 }

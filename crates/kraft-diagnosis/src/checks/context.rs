@@ -212,6 +212,13 @@ impl<'a> EventContext<'a> {
         }
     }
 
+    /// The host that the client's packets come from. Unlike the client in a PROXY header, a load balancer is known from the
+    /// SYN on, so evidence that includes the opening of a connection belongs to it.
+    pub(crate) fn sending_host(&self) -> Name {
+        let balancer = self.connection.and_then(|connection| connection.balancer);
+        balancer.map_or(self.client.host, |(_, balancer)| balancer.host)
+    }
+
     /// The client's host, for the words of a symptom.
     pub(crate) const fn host(&self) -> Argument {
         Argument::Party(self.client.host)

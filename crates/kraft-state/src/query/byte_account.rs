@@ -245,7 +245,7 @@ fn count_connection(connection: &Connection, stream: Option<&TcpStream>, account
     let gaps = connection.transport.gaps;
     account.connections += 1;
     account.without_tcp += u64::from(gaps.lacks_tcp);
-    let hosts = connection.endpoints.map(|endpoint| endpoint.host);
+    let hosts = connection.packet_endpoints().map(|endpoint| endpoint.host);
     if gaps.lacks_direction() {
         account.one_way_hosts.extend(hosts);
     } else if !gaps.is_one_sided() {

@@ -56,6 +56,7 @@ impl State {
             Some(repeats) => repeats,
             None => {
                 let mut repeats = Connection::new(original.endpoints, original.is_local);
+                repeats.balancer = original.balancer;
                 repeats.copy.is_duplicate = true;
                 repeats.client = original.client;
                 repeats.expected_client = original.expected_client;
@@ -66,6 +67,24 @@ impl State {
         // A token with a password may be retransmitted at any time, also after later requests.
         self.connection_mut(repeats).session.sasl_tokens = may_be_token;
         repeats
+    }
+
+    /// Records that a load balancer on `side` has named its `client` in a PROXY header. This only counts before the first
+    /// request, so that all messages of a connection have the same client, in every pass.
+    pub fn record_proxied_client(&mut self, id: ConnectionId, side: Side, client: SocketAddr) {
+        let connection = self.connection(id);
+        if connection.balancer.is_some() || connection.usage.first_request_at.is_some() {
+            return;
+        }
+        let balancer = connection.endpoints[side as usize];
+        let client = self.names.endpoint(client);
+        if client.host == balancer.host || !client.host.is_known() {
+            return;
+        }
+        self.connections.proxied_hosts.insert(client.host);
+        let connection = self.connection_mut(id);
+        connection.balancer = Some((side, balancer));
+        connection.endpoints[side as usize] = client;
     }
 
     /// Records that `length` bytes from `sender` were decrypted from TLS.

@@ -3,7 +3,6 @@
 use kraft_net::{ProxyHost, Side, WatchedRequest};
 use kraft_protocol::util::ConnectionId;
 
-use crate::model::connection::Connection;
 use crate::model::connection::copies::{CopyStatus, SuspectedPdu};
 use crate::model::latency::breakdown::{BreakdownKey, ConnectionRole};
 use crate::state::State;
@@ -21,7 +20,7 @@ impl State {
     pub(super) fn confirm_proxy(&mut self, host: ProxyHost, sender: ProxyHost) {
         self.connections.copies.proxies.insert(host, sender);
         let is_forwarded =
-            |suspect: &SuspectedPdu| ProxyHost::of_client(suspect.client.host, suspect.server, &self.names) == sender;
+            |suspect: &SuspectedPdu| ProxyHost::of_client(suspect.sender, suspect.server, &self.names) == sender;
         for suspect in self.connections.copies.decide(CopyStatus::Forwarded, is_forwarded) {
             self.mark_outbound(suspect.connection);
             self.retract_client_connection(&suspect);
@@ -51,9 +50,10 @@ impl State {
     /// Makes an established TLS connection a copy, if a sidecar uses it to pass on what it gets in plaintext (mutual TLS of a
     /// service mesh).
     pub fn classify_tls_tunnel(&mut self, id: ConnectionId, client: Side) {
-        let Connection { endpoints, copy, .. } = self.connection(id);
+        let connection = self.connection(id);
+        let endpoints = connection.packet_endpoints();
         let path = (endpoints[client as usize].host, endpoints[client.other() as usize]);
-        if copy.sidecar.is_none() && self.connections.copies.plaintext_sidecars.get(&path).is_some() {
+        if connection.copy.sidecar.is_none() && self.connections.copies.plaintext_sidecars.get(&path).is_some() {
             self.mark_outbound(id);
         }
     }

@@ -32,7 +32,7 @@ use kraft_state::thresholds::REPEATED;
 use crate::checks::context::{Context, EventContext};
 use crate::checks::giving_up::ClientSuccesses;
 use crate::checks::wait::is_timed;
-use crate::{Detail, FailureSink, Finalizer, Recorder, Rule, any_of};
+use crate::{Component, Detail, FailureSink, Finalizer, Recorder, Rule, any_of};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -62,6 +62,14 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     path::on_response(endpoint, exchange.length.max(facts.length), out);
     if context.connection().usage.first_regular_response == Some(facts.id) {
         setup::on_served(endpoint, Some(facts.client), out);
+        // The failures that come before a PROXY header are those of the load balancer.
+        if let Some((_, balancer)) = context.connection().balancer {
+            let path = Component::Endpoint {
+                client_host: balancer.host,
+                server: facts.server,
+            };
+            setup::on_served(path, None, out);
+        }
     }
     if [METADATA_RESPONSE.id, FIND_COORDINATOR_RESPONSE.id].contains(&facts.kind.id) {
         addresses::on_addresses(context, out);

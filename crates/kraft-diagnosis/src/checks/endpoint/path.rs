@@ -291,11 +291,8 @@ fn is_closed_during_large_message(context: &EventContext) -> bool {
 
 /// The request of this host that still has not reached the server, on an idle connection.
 fn lost_call<'a>(context: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
-    let (connection, request) = context
-        .state
-        .clients
-        .lost_requests
-        .get(&(context.client.host, context.server))?;
+    let path = (context.sending_host(), context.server);
+    let (connection, request) = context.state.clients.lost_requests.get(&path)?;
     context
         .state
         .connection(*connection)

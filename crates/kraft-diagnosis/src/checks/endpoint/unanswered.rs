@@ -111,8 +111,12 @@ pub(super) fn cause(context: &EventContext, streak: Occurrences) -> Option<Findi
 
 /// Checks whether an event shows that an encrypted request has had no response.
 pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
+    let path = Component::Endpoint {
+        client_host: context.sending_host(),
+        server: context.server,
+    };
     let was_silent = || {
-        let open = out.engine().open_episodes(context.endpoint(), Detail::Whole);
+        let open = out.engine().open_episodes(path, Detail::Whole);
         open.iter()
             .any(|episode| *episode.failure.symptom == ENCRYPTED_UNANSWERED)
     };
@@ -121,7 +125,7 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
     };
     let text = say!(
         "{host} got no response from {server} to an encrypted request ({often})",
-        host = context.host(),
+        host = Argument::Party(context.sending_host()),
         server = context.server,
         often = Extent::HowOften
     );
@@ -134,7 +138,7 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
     if waited >= CONNECT_TIMEOUT {
         failure = failure.lasting(Persistence::Final);
     }
-    let mut open = out.failure(context.endpoint(), context.with_last_data(failure));
+    let mut open = out.failure(path, context.with_last_data(failure));
     if is_hang(waited, open.episode.failure.seen()) {
         let cause = say!("{server} receives encrypted requests but does not respond", server);
         let remedy = "See its log. A thread dump shows where the request hangs";

@@ -81,6 +81,8 @@ pub(crate) struct SuspectedPdu {
     pub connection: ConnectionId,
     /// The client of that connection, which may be a proxy.
     pub client: ClientKey,
+    /// The host that the packets come from. With a PROXY header, that is not the client's.
+    pub(crate) sender: Name,
     /// The server of that connection.
     pub server: Endpoint,
 }

@@ -11,6 +11,7 @@ pub(crate) mod usage;
 pub(crate) mod validation;
 mod waits;
 
+use foldhash::HashSet;
 use kraft_net::tls::TlsSession;
 use kraft_net::{ExpectedPdus, InFlightRequests, MessageHash, Segment, Side, TcpStreams};
 use kraft_protocol::decode::EchoedSecrets;
@@ -78,8 +79,10 @@ pub type RequestedPartitions = SmallVec<[PartitionKey; 1]>;
 /// A TCP connection on which Kafka messages or TLS records were seen.
 #[derive(Debug)]
 pub struct Connection {
-    /// The addresses of both sides, indexed by [`Side`].
+    /// The addresses of both sides, indexed by [`Side`]. Behind a load balancer, the client has that of its PROXY header.
     pub endpoints: [Endpoint; 2],
+    /// The side and the address of the load balancer, if its PROXY header has named another host as the client.
+    pub balancer: Option<(Side, Endpoint)>,
     /// Whether both sides are on the same host.
     pub is_local: bool,
     /// The side that has sent a request.
@@ -114,6 +117,7 @@ impl Connection {
     pub(crate) fn new(endpoints: [Endpoint; 2], is_local: bool) -> Connection {
         Connection {
             endpoints,
+            balancer: None,
             is_local,
             client: None,
             expected_client: None,
@@ -134,6 +138,21 @@ impl Connection {
     /// the other connection is counted and diagnosed.
     pub const fn is_copy(&self) -> bool {
         self.copy.is_duplicate || self.copy.proxy.is_outbound
+    }
+
+    /// The addresses in the packets, indexed by [`Side`].
+    pub const fn packet_endpoints(&self) -> [Endpoint; 2] {
+        let mut endpoints = self.endpoints;
+        if let Some((side, balancer)) = self.balancer {
+            endpoints[side as usize] = balancer;
+        }
+        endpoints
+    }
+
+    /// The client's address in the PROXY header, if that names another host than the packets do.
+    pub fn proxied_client(&self) -> Option<Endpoint> {
+        let (side, _) = self.balancer?;
+        Some(self.endpoints[side as usize])
     }
 
     /// The client id of a request, which may be empty. A request with a null id inherits that of the previous request.
@@ -394,6 +413,8 @@ pub struct Connections {
     pub streams: TcpStreams,
     /// The PDUs that are, or may be, copies from the other side of a NAT or a TCP proxy.
     pub copies: Copies,
+    /// The hosts that a PROXY header has named as a client. The name table bounds their number.
+    pub proxied_hosts: HashSet<Name>,
     /// The secrets in requests that a server may repeat in its response.
     pub echoes: EchoedSecrets,
     /// The group ids and transactional ids of requests.
@@ -430,6 +451,7 @@ impl Default for Connections {
             evicted,
             streams: TcpStreams::default(),
             copies: Copies::default(),
+            proxied_hosts: HashSet::default(),
             echoes: EchoedSecrets::default(),
             request_ids: RequestIds::default(),
             idle_responses: Vec::new(),

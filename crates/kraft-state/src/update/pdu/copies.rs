@@ -71,7 +71,7 @@ pub(super) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state
     let connection = state.connection(pdu.connection);
     if connection.copy.sidecar.is_some() && connection.is_plaintext() {
         let path = (
-            connection.endpoints[client_side as usize].host,
+            connection.packet_endpoints()[client_side as usize].host,
             decoded.server(connection),
         );
         state.connections.copies.plaintext_sidecars.insert(path, ());
@@ -89,6 +89,7 @@ pub(super) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state
                 id: new_pdu.id,
                 connection: pdu.connection,
                 client: connection.client_key(client_side, new_pdu.id),
+                sender: connection.packet_endpoints()[client_side as usize].host,
                 server: decoded.server(connection),
             });
             // Diagnosing the copy of a Produce response would find the same offsets twice, and so invent lost records.
@@ -115,7 +116,7 @@ fn watched_request(
     client: Side,
     state: &State,
 ) -> WatchedRequest {
-    let endpoints = state.connection(connection).endpoints;
+    let endpoints = state.connection(connection).packet_endpoints();
     let sidecar = state.connection(connection).copy.sidecar;
     let server = sidecar.unwrap_or(endpoints[client.other() as usize]);
     WatchedRequest {

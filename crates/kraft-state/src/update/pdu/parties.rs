@@ -14,6 +14,9 @@ pub fn record_hosts(pdu: &Pdu, new_pdu: &NewPdu, state: &mut State) {
     }
     let ends = state.connection(pdu.connection).endpoints;
     state.relate_hosts(ends);
+    if let Some((_, balancer)) = state.connection(pdu.connection).balancer {
+        state.relate_hosts([balancer, ends[0]]);
+    }
     let facts = state.host_facts_mut(ends[0].host);
     facts.has_requests = true;
     facts.has_bootstrapped |= new_pdu.begins_work;
