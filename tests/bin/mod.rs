@@ -9,6 +9,8 @@ mod command;
 mod decode;
 mod extract;
 mod framings;
+#[cfg(unix)]
+mod many_files;
 mod messages;
 mod protobuf;
 mod questions;

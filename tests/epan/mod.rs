@@ -20,6 +20,7 @@ mod first_bytes;
 mod floods;
 mod follow;
 mod framings;
+mod generated_filters;
 mod golden;
 mod hosts;
 mod icmp;

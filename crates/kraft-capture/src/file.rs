@@ -44,6 +44,8 @@ pub(crate) struct CaptureFile<'a> {
     current: Packet<'static>,
     /// Where the bytes of the current packet are in `buffer`.
     current_bytes: Range<usize>,
+    /// The number of frames so far that are no packets.
+    pub(crate) other_frames: u32,
 }
 
 /// The kind of block that was parsed last.
@@ -85,6 +87,7 @@ impl<'a> CaptureFile<'a> {
                 length: 0,
             },
             current_bytes: 0..0,
+            other_frames: 0,
         };
         match retry_while_blocked(|| file.next_block(&mut |_| {})) {
             Ok(ParsedBlock::Packet | ParsedBlock::Other) => Ok(file),
@@ -126,8 +129,10 @@ impl<'a> CaptureFile<'a> {
             match self.format.parse(&self.buffer[self.unread.clone()]) {
                 Ok((rest, block)) => {
                     self.unread.start = self.unread.end - rest.len();
-                    if let FileBlock::Secrets(lines) = block {
-                        on_secrets(lines);
+                    match block {
+                        FileBlock::Secrets(lines) => on_secrets(lines),
+                        FileBlock::OtherFrame => self.other_frames = self.other_frames.saturating_add(1),
+                        FileBlock::Packet(_) | FileBlock::Other => {}
                     }
                     let FileBlock::Packet(Packet {
                         link,

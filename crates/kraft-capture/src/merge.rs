@@ -11,6 +11,7 @@ use std::task::Poll;
 use kraft_protocol::util::Timestamp;
 
 use super::file::{CaptureFile, SecretsHandler};
+use super::origins::FrameOrigin;
 use super::packet::Packet;
 use super::points::{CapturePoints, PointSet};
 use super::ring::{FileStart, RingWatcher};
@@ -25,7 +26,7 @@ pub(crate) enum CaptureSource<'a> {
 
 impl CaptureSource<'_> {
     /// The path, or the name of the stream.
-    fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         match self {
             CaptureSource::Path(path) => path.display().to_string(),
             CaptureSource::Stream(name, _) => name.clone(),
@@ -77,6 +78,8 @@ pub(crate) struct DamagedFile {
 /// A file that stays closed until the merge reaches its first packet.
 struct DeferredFile {
     first_time: Timestamp,
+    /// The index among the sources.
+    source: u32,
     path: PathBuf,
 }
 
@@ -87,12 +90,24 @@ pub(crate) struct MergedPacket<'a> {
     pub(crate) follows_gap: bool,
     /// Where the packet was captured.
     pub(crate) point: PointSet,
+    /// The number of frames since the previous packet that are no packets.
+    pub(crate) other_frames: u32,
+    pub(crate) origin: FrameOrigin,
 }
 
 /// A cursor over the packets of all captures, in time order.
 #[derive(Default)]
 pub(crate) struct MergedCaptures<'a> {
-    open: Vec<OpenCapture<'a>>,
+    /// The open files, with the one whose packet is next at the end. Those that have to read a packet first come after it.
+    #[expect(
+        clippy::vec_box,
+        reason = "a file may move past hundreds of others after each packet"
+    )]
+    open: Vec<Box<OpenCapture<'a>>>,
+    /// The number of files that were opened.
+    opened: u32,
+    /// The number of frames that are no packets, and were read since the last packet was returned.
+    pub(crate) other_frames: u32,
     /// The files that are not needed yet, with the next one at the end. A ring buffer may have thousands.
     deferred: Vec<DeferredFile>,
     /// The number of bytes that were read, before any decompression.
@@ -101,6 +116,8 @@ pub(crate) struct MergedCaptures<'a> {
     pub(crate) size: Option<u64>,
     /// The files that could not be read to their end.
     pub(crate) damaged_files: Vec<DamagedFile>,
+    /// The names of the files that were skipped because of the system's limit of open files.
+    pub(crate) unopened_files: Vec<String>,
     pub(crate) ring: RingWatcher,
     pub(crate) points: CapturePoints,
 }
@@ -117,17 +134,18 @@ impl<'a> MergedCaptures<'a> {
             size: sizes.iter().copied().sum(),
             ..MergedCaptures::default()
         };
-        for (source, size) in sources.into_iter().zip(sizes) {
+        for (index, (source, size)) in (0..).zip(sources.into_iter().zip(sizes)) {
             merged.ring.add_file(&source.name());
             match (source, size) {
                 // The newest file of a running ring buffer may still be empty.
                 (CaptureSource::Path(path), Some(0)) if has_several => {
                     merged.add_unreadable(&path, io::Error::other("it is empty"));
                 }
-                (CaptureSource::Path(path), Some(_)) if has_several => merged.defer(path)?,
-                (source, _) => merged
-                    .open
-                    .push(OpenCapture::new(source, Rc::clone(&merged.bytes_read))?),
+                (CaptureSource::Path(path), Some(_)) if has_several => merged.defer(path, index)?,
+                (source, _) => {
+                    let name = source.name();
+                    merged.open(source, index).map_err(|error| cannot_read(&name, &error))?;
+                }
             }
         }
 
@@ -138,13 +156,42 @@ impl<'a> MergedCaptures<'a> {
     }
 
     /// Reads the time of a file's first packet, and closes the file again.
-    fn defer(&mut self, path: PathBuf) -> io::Result<()> {
-        let mut file = OpenCapture::new(CaptureSource::Path(path.clone()), Rc::default())?.file;
+    fn defer(&mut self, path: PathBuf, source: u32) -> io::Result<()> {
+        let file = File::open(&path).and_then(CaptureFile::open);
+        let mut file = file.map_err(|error| cannot_read(&path.display().to_string(), &error))?;
         let first_time = match file.advance(&mut |_| {}) {
             Ok(true) => file.packet().time,
             Ok(false) | Err(_) => Timestamp::MIN,
         };
-        self.deferred.push(DeferredFile { first_time, path });
+        self.deferred.push(DeferredFile {
+            first_time,
+            source,
+            path,
+        });
+        Ok(())
+    }
+
+    /// Opens the source with this index, and reads its header.
+    fn open(&mut self, source: CaptureSource<'a>, index: u32) -> io::Result<()> {
+        let name = source.name();
+        let bytes_read = Rc::clone(&self.bytes_read);
+        let file = match source {
+            CaptureSource::Path(path) => {
+                let inner = File::open(&path)?;
+                CaptureFile::open(CountingReader { inner, bytes_read })?
+            }
+            CaptureSource::Stream(_, inner) => CaptureFile::open(CountingReader { inner, bytes_read })?,
+        };
+        self.open.push(Box::new(OpenCapture {
+            name,
+            source: index,
+            rank: self.opened,
+            file,
+            packets: 0,
+            has_packet: false,
+            point: PointSet::default(),
+        }));
+        self.opened += 1;
         Ok(())
     }
 
@@ -164,7 +211,7 @@ impl<'a> MergedCaptures<'a> {
             if self.refill(on_secrets).is_pending() {
                 return Poll::Pending;
             }
-            let earliest = (0..self.open.len()).min_by_key(|index| self.open[*index].packet_time());
+            let earliest = self.open.len().checked_sub(1);
             let earliest_time = earliest.map(|index| self.open[index].packet_time());
             if let Some(file) = self.pop_deferred_before(earliest_time) {
                 self.open_deferred(&file);
@@ -181,7 +228,7 @@ impl<'a> MergedCaptures<'a> {
     /// Returns the packet at which the open capture with this index is.
     fn take_packet(&mut self, index: usize) -> MergedPacket<'_> {
         // Each open file has read one packet ahead.
-        let is_alone = self.open.iter().all(|capture| capture.packets == 1);
+        let is_alone = self.open[index].packets == 1 && self.open.iter().all(|capture| capture.packets == 1);
         let capture = &mut self.open[index];
         capture.has_packet = false;
 
@@ -198,6 +245,11 @@ impl<'a> MergedCaptures<'a> {
             packet,
             follows_gap,
             point: capture.point,
+            other_frames: std::mem::take(&mut self.other_frames),
+            origin: FrameOrigin {
+                source: capture.source,
+                frame: (capture.packets as u32).saturating_add(capture.file.other_frames),
+            },
         }
     }
 
@@ -211,8 +263,9 @@ impl<'a> MergedCaptures<'a> {
     }
 
     fn open_deferred(&mut self, file: &DeferredFile) {
-        match OpenCapture::new(CaptureSource::Path(file.path.clone()), Rc::clone(&self.bytes_read)) {
-            Ok(capture) => self.open.push(capture),
+        match self.open(CaptureSource::Path(file.path.clone()), file.source) {
+            Ok(()) => {}
+            Err(error) if is_limit_of_open_files(&error) => self.unopened_files.push(file.path.display().to_string()),
             // A running ring buffer deletes its oldest file.
             Err(error) => self.add_unreadable(&file.path, error),
         }
@@ -220,12 +273,17 @@ impl<'a> MergedCaptures<'a> {
 
     /// Moves each open file to a packet that was not returned yet, or closes it at its end.
     fn refill(&mut self, on_secrets: &mut SecretsHandler) -> Poll<()> {
-        while let Some(index) = self.open.iter().position(|capture| !capture.has_packet) {
+        while self.open.last().is_some_and(|capture| !capture.has_packet) {
+            let index = self.open.partition_point(|capture| capture.has_packet);
             let capture = &mut self.open[index];
-            match capture.file.advance(on_secrets) {
+            let before = capture.file.other_frames;
+            let result = capture.file.advance(on_secrets);
+            self.other_frames = self.other_frames.saturating_add(capture.file.other_frames - before);
+            match result {
                 Ok(true) => {
                     capture.has_packet = true;
                     capture.packets += 1;
+                    self.sort_in(index);
                 }
                 Ok(false) => {
                     self.close(index);
@@ -240,9 +298,18 @@ impl<'a> MergedCaptures<'a> {
         Poll::Ready(())
     }
 
+    /// Moves the open file with this index to its place among those before it.
+    fn sort_in(&mut self, index: usize) {
+        if index > 0 {
+            let turn = self.open[index].turn();
+            let place = self.open[..index].partition_point(|other| other.turn() > turn);
+            self.open[place..=index].rotate_right(1);
+        }
+    }
+
     /// Removes the open file with this index.
     fn close(&mut self, index: usize) -> OpenCapture<'a> {
-        let capture = self.open.remove(index);
+        let capture = *self.open.remove(index);
         if capture.packets > 0 {
             self.ring.on_file_end(&capture.name);
             self.points.on_file_end(capture.point);
@@ -264,8 +331,20 @@ impl<'a> MergedCaptures<'a> {
     }
 }
 
+fn cannot_read(name: &str, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{name} cannot be read: {error}"))
+}
+
+fn is_limit_of_open_files(error: &io::Error) -> bool {
+    cfg!(unix) && matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE))
+}
+
 struct OpenCapture<'a> {
     name: String,
+    /// The index among the sources.
+    source: u32,
+    /// The number of files that were opened before it.
+    rank: u32,
     file: CaptureFile<'a>,
     /// The number of packets that were read.
     packets: u64,
@@ -275,26 +354,10 @@ struct OpenCapture<'a> {
     point: PointSet,
 }
 
-impl<'a> OpenCapture<'a> {
-    /// Opens a source and reads its header. All bytes that are read are added to `bytes_read`.
-    fn new(source: CaptureSource<'a>, bytes_read: Rc<Cell<u64>>) -> io::Result<OpenCapture<'a>> {
-        let name = source.name();
-        let file = match source {
-            CaptureSource::Path(path) => {
-                File::open(&path).and_then(|inner| CaptureFile::open(CountingReader { inner, bytes_read }))
-            }
-            CaptureSource::Stream(_, inner) => CaptureFile::open(CountingReader { inner, bytes_read }),
-        };
-        match file {
-            Ok(file) => Ok(OpenCapture {
-                name,
-                file,
-                packets: 0,
-                has_packet: false,
-                point: PointSet::default(),
-            }),
-            Err(error) => Err(io::Error::new(error.kind(), format!("{name} cannot be read: {error}"))),
-        }
+impl OpenCapture<'_> {
+    /// The order of the packets: by time, and at the same time, first that of the file that was opened first.
+    fn turn(&self) -> (Timestamp, u32) {
+        (self.packet_time(), self.rank)
     }
 
     fn packet_time(&self) -> Timestamp {

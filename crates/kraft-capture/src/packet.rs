@@ -23,5 +23,7 @@ pub(crate) enum FileBlock<'a> {
     Packet(Packet<'a>),
     /// The TLS key log in a pcapng Decryption Secrets Block.
     Secrets(&'a [u8]),
+    /// A block that is no packet, but that Wireshark numbers as a frame.
+    OtherFrame,
     Other,
 }

@@ -24,6 +24,10 @@ pub(crate) const DECRYPTION_SECRETS_BLOCK: u32 = 10;
 /// The secrets type of TLS keys.
 pub(crate) const TLS_KEY_LOG: u32 = u32::from_be_bytes(*b"TLSK");
 
+/// The types of the blocks that Wireshark numbers as frames, although they are no packets: a systemd journal entry, the two
+/// custom blocks, and the events of Sysdig.
+const OTHER_FRAME_BLOCKS: [u32; 6] = [9, 0xbad, 0x4000_0bad, 0x204, 0x216, 0x221];
+
 /// Option codes.
 const OPT_ENDOFOPT: u16 = 0;
 const IF_TSRESOL: u16 = 9;
@@ -107,6 +111,7 @@ impl PcapNgSection {
                 let length = self.u32_at(body, 4)?;
                 Some(FileBlock::Secrets(body.get(8..)?.get(..length as usize)?))
             }
+            kind if OTHER_FRAME_BLOCKS.contains(&kind) => Some(FileBlock::OtherFrame),
             _ => Some(FileBlock::Other),
         }
     }

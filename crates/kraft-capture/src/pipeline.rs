@@ -12,6 +12,7 @@ use kraft_report::{NotRead, NotReadReason, Report, not_read};
 use super::dissect::PduObserver;
 use super::link::SkippedPackets;
 use super::merge::{DamagedFile, MergedCaptures, MergedPacket};
+use super::origins::FrameOrigins;
 use super::processor::FrameProcessor;
 use super::ring::RingGap;
 use super::time_selection::{TimeBounds, TimePlace, TimeSelection};
@@ -69,6 +70,8 @@ pub struct Pipeline<'a, O> {
     pub(crate) times: TimeSelection,
     /// Whether the observer also gets the packets around the selected time.
     has_context: bool,
+    /// The files of the frames; `None` unless a report has to name them.
+    pub(crate) origins: Option<FrameOrigins>,
 }
 
 impl<'a, O: PduObserver> Pipeline<'a, O> {
@@ -78,6 +81,7 @@ impl<'a, O: PduObserver> Pipeline<'a, O> {
             processor,
             times: TimeSelection::new(bounds),
             has_context: false,
+            origins: None,
         }
     }
 
@@ -94,7 +98,10 @@ impl<'a, O: PduObserver> Pipeline<'a, O> {
                 packet,
                 follows_gap,
                 point,
+                other_frames,
+                origin,
             })) => {
+                self.processor.skip(other_frames);
                 let time = packet.time;
                 let observer = &mut self.processor.sink.observer;
                 let place = self
@@ -110,7 +117,7 @@ impl<'a, O: PduObserver> Pipeline<'a, O> {
                     if place == TimePlace::Past && self.captures.size.is_none() {
                         return self.end();
                     }
-                    self.processor.skip();
+                    self.processor.skip(1);
                     return ReadStep::Frame(time);
                 }
 
@@ -119,6 +126,9 @@ impl<'a, O: PduObserver> Pipeline<'a, O> {
                 }
                 self.processor.sink.observer.on_packet(&packet);
                 self.processor.process(&packet, point);
+                if let (Some(origins), Some(last)) = (&mut self.origins, self.processor.last_frame()) {
+                    origins.add(last.frame, origin);
+                }
                 if previous.is_some_and(|previous| self.captures.points.update(previous)) {
                     self.processor.on_points_changed(&self.captures.points);
                 }
@@ -162,7 +172,8 @@ impl<'a, O: PduObserver> Pipeline<'a, O> {
         // Free the tape of the last message before the report allocates its memory.
         sink.tape = Tape::new();
         let mut report = make(&mut sink.observer, &sink.analysis);
-        report.capture.frames = self.times.count().unwrap_or(report.capture.frames);
+        let all_frames = report.capture.frames.saturating_add(self.captures.other_frames);
+        report.capture.frames = self.times.count().unwrap_or(all_frames);
         for entry in self.unread_packets() {
             report.add_not_read(entry);
         }
@@ -180,6 +191,7 @@ impl<'a, O: PduObserver> Pipeline<'a, O> {
         let damaged = self.captures.damaged_files.iter();
         let damaged = damaged.filter(|file| file.last_time < Some(selected.end));
         let mut entries: Vec<NotRead> = damaged.map(describe_damaged_file).collect();
+        entries.extend(describe_unopened_files(&self.captures.unopened_files));
         let is_selected = |gap: &&RingGap| gap.end > selected.start && gap.end - gap.duration < selected.end;
         let gaps = Vec::from_iter(self.captures.ring.gaps.iter().filter(is_selected));
         if let Some(first) = gaps.first() {
@@ -222,6 +234,8 @@ fn describe_damaged_file(file: &DamagedFile) -> NotRead {
     let mut text = RedactableText::default();
     text.write_name(NameKind::File, |out| out.push_str(&file.name));
     match file.packets {
+        // A running ring buffer deletes its oldest file.
+        0 if file.error.kind() == io::ErrorKind::NotFound => text.text += " was removed before it could be read: ",
         0 => text.text += " is truncated or corrupt before its first packet: ",
         packets => text.text += &format!(" is truncated or corrupt after packet {packets}: "),
     }
@@ -233,6 +247,22 @@ fn describe_damaged_file(file: &DamagedFile) -> NotRead {
         remedy: "Stop the capture with Ctrl+C before you copy its file, and check that the disk is not full".into(),
         count: 1,
     }
+}
+
+/// Describes the files that the limit of open files has kept out, if there are any.
+pub(crate) fn describe_unopened_files(names: &[String]) -> Option<NotRead> {
+    let first = names.first()?;
+    let mut text = RedactableText::from(format!(
+        "More files cover the same time than can be open at once. That leaves out {} of them, first ",
+        names.len()
+    ));
+    text.write_name(NameKind::File, |out| out.push_str(first));
+    Some(NotRead {
+        reason: NotReadReason::Limit,
+        text,
+        remedy: "Raise the limit of open files (ulimit -n), or merge some of the files with mergecap".into(),
+        count: names.len() as u64,
+    })
 }
 
 fn describe_gaps(first: &RingGap, count: usize) -> NotRead {

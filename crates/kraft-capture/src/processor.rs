@@ -70,7 +70,7 @@ impl<O: PduObserver> FrameProcessor<O> {
     pub(crate) fn process(&mut self, packet: &Packet, point: PointSet) {
         let first_time = self.frames.map_or(packet.time, |frames| frames.first_time);
         let number = self.next_frame;
-        self.next_frame += 1;
+        self.skip(1);
         let frame = FrameRef {
             frame: number,
             time: packet.time,
@@ -106,9 +106,9 @@ impl<O: PduObserver> FrameProcessor<O> {
         }
     }
 
-    /// Passes over a packet. It keeps its number, so that the others have those that Wireshark shows for the file.
-    pub(crate) const fn skip(&mut self) {
-        self.next_frame += 1;
+    /// Passes over some frames. They keep their numbers, so that the others have those that Wireshark shows for the file.
+    pub(crate) const fn skip(&mut self, frames: u32) {
+        self.next_frame = self.next_frame.saturating_add(frames);
     }
 
     /// The frame that was processed last.

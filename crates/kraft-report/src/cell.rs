@@ -255,6 +255,12 @@ impl Cells {
         self.keys.iter().map(String::as_str).zip(&self.cells)
     }
 
+    /// Adds a cell at the end. The row then no longer shares its keys.
+    pub(crate) fn push(&mut self, key: String, cell: Cell) {
+        self.keys = self.keys.iter().cloned().chain([key]).collect();
+        self.cells.push(cell);
+    }
+
     /// The keys and mutable cells, from left to right.
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&str, &mut Cell)> {
         self.keys.iter().map(String::as_str).zip(&mut self.cells)

@@ -14,6 +14,7 @@ use kraft_state::facts::ClientKey;
 use kraft_state::{ReaderId, State};
 
 use super::cell::{Cell, Cells};
+use super::file_frames::{FileFilter, FileFrame};
 use super::filter;
 use super::preceding::{ChangeHistory, PrecedingChange};
 use super::row_entries::error_codes;
@@ -92,18 +93,30 @@ pub struct Entry {
     pub first_frame: u32,
     /// The frame in which the last period ends.
     pub last_frame: u32,
+    /// With several files: where `first_frame` is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_frame_in_file: Option<Box<FileFrame>>,
+    /// With several files: where `last_frame` is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_frame_in_file: Option<Box<FileFrame>>,
     /// The start of the first period.
     pub first_time: Timestamp,
     /// The end of the last period.
     pub last_time: Timestamp,
     /// A Wireshark display filter for the frames that `count` counts. Without a count, it shows the traffic of the component.
     pub filter: String,
+    /// With several files: `filter` for each file that has some of the frames that it lists.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub filter_in_files: Vec<FileFilter>,
     /// A few messages that show the problem, in capture order. Only the first 50 entries of a list have them.
     #[serde(default)]
     pub proof: Vec<EvidenceItem>,
     /// A display filter for at most five frames of the proof, or without one, for the first and the last frame.
     #[serde(default)]
     pub proof_filter: String,
+    /// With several files: `proof_filter` for each file that has some of the frames that it lists.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub proof_filter_in_files: Vec<FileFilter>,
     /// Whether this related entry only repeats what its parent says, or is about waiting clients. The text and HTML
     /// reports do not list such an entry.
     #[serde(default)]
@@ -142,6 +155,9 @@ pub struct EvidenceItem {
     pub time: Timestamp,
     /// The number of the frame.
     pub frame: u32,
+    /// With several files: where `frame` is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub frame_in_file: Option<Box<FileFrame>>,
     /// The client of the connection; `None` if it is unknown.
     pub client: Option<RedactableText>,
     /// The server of the connection; `None` if it is unknown.
@@ -373,22 +389,27 @@ impl<'a> EntryBuilder<'a> {
             count: tally.count(),
             first_frame: span.first.frame,
             last_frame: span.last.frame,
+            first_frame_in_file: None,
+            last_frame_in_file: None,
             first_time: span.first.time,
             last_time: span.last.time,
-            filter: match tally.frames.numbers() {
-                Some(frames) => filter::of_frames(frames),
-                None => filter::of_component(
-                    main.component,
-                    [tally.first.frame, tally.last.frame],
-                    &self.shared_ids,
-                    names,
-                ),
-            },
+            filter: self.filter(main.component, &tally),
+            filter_in_files: Vec::new(),
             proof: Vec::new(),
             proof_filter: filter::of_first_frames([tally.first.frame, tally.last.frame]),
+            proof_filter_in_files: Vec::new(),
             redundant: false,
             related: Vec::new(),
         }
+    }
+
+    /// The filter for the occurrences, or if they are not known one by one, for the traffic of the component.
+    fn filter(&self, component: Component, tally: &Tally) -> String {
+        let Some(frames) = tally.frames.numbers() else {
+            let evidence = [tally.first.frame, tally.last.frame];
+            return filter::of_component(component, evidence, &self.shared_ids, self.state);
+        };
+        filter::of_frames(frames)
     }
 
     /// The observation and its cause. Each may start with a label such as `Broker 3: `. The headline only gets that

@@ -21,6 +21,7 @@ use smallvec::{SmallVec, smallvec};
 use super::cell::{Cell, ColumnType};
 use super::changes;
 use super::entry::label;
+use super::file_frames::FileFrame;
 use super::rows::Rows;
 use super::scope::{Labels, Scope};
 use super::section::{ColumnInfo, InOverview, Shown, TableSection};
@@ -44,6 +45,12 @@ pub struct Event {
     pub count: u32,
     /// The frame of the last occurrence.
     pub last_frame: u32,
+    /// With several files: where `frame` is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub frame_in_file: Option<Box<FileFrame>>,
+    /// With several files: where `last_frame` is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_frame_in_file: Option<Box<FileFrame>>,
     /// The description, with its reason and its remedy if it has them.
     pub text: RedactableText,
     /// The number of bytes of `text` before the reason and the remedy. `None` if an entry of the report has the same finding.
@@ -317,6 +324,8 @@ impl PendingEvent {
             frame: self.occurrences.first.frame,
             count: self.occurrences.count,
             last_frame: self.occurrences.last.frame,
+            frame_in_file: None,
+            last_frame_in_file: None,
             text: text.compact(),
             summary_length: (!is_told).then_some(summary_length),
         })

@@ -255,6 +255,7 @@ impl EvidenceLog {
         EvidenceItem {
             time: place.at.time,
             frame: place.at.frame,
+            frame_in_file: None,
             client,
             server: server.and_then(|server| server_name(server, state)),
             is_from_client: label.and_then(|label| label.is_from_client),
@@ -495,6 +496,7 @@ impl MessageDigest {
         EvidenceItem {
             time: self.frame.time,
             frame: self.frame.frame,
+            frame_in_file: None,
             client: Some(self.client_name(state)),
             server: server_name(self.class.server, state),
             is_from_client: Some(self.class.is_request),

@@ -9,9 +9,10 @@ use std::net::IpAddr;
 use foldhash::HashSet;
 use kraft_diagnosis::Component;
 use kraft_protocol::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_REQUEST};
+use kraft_protocol::util::text::is_display_control;
 use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable};
 use kraft_state::facts::ClientKey;
-use kraft_state::{NodeId, ReaderId};
+use kraft_state::{NodeId, ReaderId, State};
 
 /// The start of a filter that lists frames.
 const FRAME_LIST: &str = "frame.number in {";
@@ -38,6 +39,15 @@ pub fn frames_in(filter: &str) -> Vec<u32> {
         .collect()
 }
 
+/// Splits the filter of an entry into the start, which does not depend on frame numbers, and the frames that it lists.
+pub(crate) fn split_off_frames(filter: &str) -> (&str, Vec<u32>) {
+    // A quoted name may look like a list, but is never followed by a brace.
+    match filter.rsplit_once(FRAME_LIST) {
+        Some((start, list)) if list.ends_with('}') => (start, frames_in(list)),
+        _ => (filter, Vec::new()),
+    }
+}
+
 /// The filter for the first few of some frames, which may be in any order and may repeat.
 pub(crate) fn of_first_frames(frames: impl IntoIterator<Item = u32>) -> String {
     let mut known = HashSet::default();
@@ -53,8 +63,9 @@ pub(crate) fn of_component(
     component: Component,
     evidence: [u32; 2],
     shared_ids: &HashSet<Name>,
-    names: &NameTable,
+    state: &State,
 ) -> String {
+    let names = &state.names;
     let [first, last] = evidence;
     let frames = of_frames(if first == last { &evidence[..1] } else { &evidence });
     // The capture may only show a node or a partition through the traffic of others, so include the evidence frames.
@@ -65,12 +76,14 @@ pub(crate) fn of_component(
         | Component::Reader(ReaderId::ShareGroup(group), _) => of_name("kraft.group", group, names),
         Component::Client(client, _)
         | Component::Producer(client, _)
-        | Component::Reader(ReaderId::Consumer(client), _) => of_client(client, shared_ids, names),
+        | Component::Reader(ReaderId::Consumer(client), _) => of_client(client, shared_ids, state),
         Component::Server(server) => of_server(server, names),
         Component::Endpoint { client_host, server } if client_host == server.host => of_server(server, names),
-        Component::Endpoint { client_host, server } => of_host(client_host, names)
-            .zip(of_server(server, names))
-            .map(|(client, server)| format!("{client} and {server}")),
+        // Only messages have the client of a PROXY header, and the evidence may be packets of TCP or TLS.
+        Component::Endpoint { client_host, server } if state.connections.proxied_hosts.contains(&client_host) => {
+            of_path(client_host, server, state).map(|path| or_evidence(format!("({path})")))
+        }
+        Component::Endpoint { client_host, server } => of_path(client_host, server, state),
         Component::Broker(NodeId { id, .. }) => Some(or_evidence(format!("kraft.broker_id == {id}"))),
         Component::Node(NodeId { id, .. }) | Component::Reader(ReaderId::Replica(NodeId { id, .. }), _) => {
             Some(or_evidence(of_replica(id)))
@@ -100,21 +113,37 @@ pub(crate) fn of_server(server: Endpoint, names: &NameTable) -> Option<String> {
     Some(format!("{host} and tcp.port == {}", server.port))
 }
 
-fn of_client(client: ClientKey, shared_ids: &HashSet<Name>, names: &NameTable) -> Option<String> {
-    let Some(mut filter) = client.id.and_then(|id| of_name("kraft.client_id", id, names)) else {
-        return of_host(client.host, names);
+fn of_path(client_host: Name, server: Endpoint, state: &State) -> Option<String> {
+    let client = of_client_host(client_host, state)?;
+    let server = of_server(server, &state.names)?;
+    Some(format!("{client} and {server}"))
+}
+
+fn of_client(client: ClientKey, shared_ids: &HashSet<Name>, state: &State) -> Option<String> {
+    let Some(mut filter) = client.id.and_then(|id| of_name("kraft.client_id", id, &state.names)) else {
+        return of_client_host(client.host, state);
     };
     if client.id.is_some_and(|id| shared_ids.contains(&id)) {
-        add_host(client.host, names, &mut filter);
+        add_client_host(client.host, state, &mut filter);
     }
     Some(filter)
 }
 
-/// Limits a filter to the packets of a host, if its name is an IP address.
-pub(crate) fn add_host(host: Name, names: &NameTable, filter: &mut String) {
-    if let Some(host) = of_host(host, names) {
+/// Limits a filter to the packets of a client's host, if its name is an IP address.
+pub(crate) fn add_client_host(host: Name, state: &State, filter: &mut String) {
+    if let Some(host) = of_client_host(host, state) {
         let _ = write!(filter, " and {host}");
     }
+}
+
+/// The filter for the packets of a host, and for the messages that a load balancer passes on for it.
+fn of_client_host(host: Name, state: &State) -> Option<String> {
+    let direct = of_host(host, &state.names)?;
+    if !state.connections.proxied_hosts.contains(&host) {
+        return Some(direct);
+    }
+    let proxied = of_name("kraft.proxied_client", host, &state.names)?;
+    Some(format!("({direct} or {proxied})"))
 }
 
 /// The filter for the packets of a host. Returns `None` unless its name is an IP address.
@@ -124,18 +153,30 @@ fn of_host(host: Name, names: &NameTable) -> Option<String> {
     Some(format!("{field} == {address}"))
 }
 
-/// The filter for a name: `kraft.group == "billing"`. Returns `None` if the name is long or has special characters.
+/// The filter for a name: `kraft.group == "billing"`. Returns `None` if the name cannot be [escaped](escape).
 fn of_name(field: &str, name: Name, names: &NameTable) -> Option<String> {
-    let bytes = names.bytes(name);
-    if !name.is_known() || !is_quotable(&bytes) {
-        return None;
-    }
-    Some(format!("{field} == \"{}\"", String::from_utf8_lossy(&bytes)))
+    Some(format!("{field} == \"{}\"", escape(name, names)?))
 }
 
-/// Whether a name is short enough for a filter, and needs no escaping there or in a table.
-pub(crate) fn is_quotable(name: &[u8]) -> bool {
+/// A name as it stands between the quotes of a filter. Returns `None` if it may be truncated, or if a field of Wireshark
+/// cannot hold it, because it is not UTF-8 or has a NUL.
+pub(crate) fn escape(name: Name, names: &NameTable) -> Option<String> {
     const MAX_LENGTH: usize = 255;
-    let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\' | b'|');
-    name.len() <= MAX_LENGTH && name.iter().all(is_plain)
+
+    let bytes = names.bytes(name);
+    if !name.is_known() || bytes.len() > MAX_LENGTH || bytes.contains(&0) {
+        return None;
+    }
+    let mut escaped = String::with_capacity(bytes.len());
+    for character in std::str::from_utf8(&bytes).ok()?.chars() {
+        // Wireshark 4.0 expands `${` as a macro even in quotes, and `|` would end a cell of a table.
+        if !matches!(character, '"' | '\\' | '$' | '|') && !is_display_control(character) {
+            escaped.push(character);
+            continue;
+        }
+        for byte in character.encode_utf8(&mut [0; 4]).bytes() {
+            let _ = write!(escaped, "\\x{byte:02x}");
+        }
+    }
+    Some(escaped)
 }

@@ -8,6 +8,7 @@ use super::Report;
 use super::cell::{Cell, Cells};
 use super::entry::Entry;
 use super::events::Event;
+use super::file_frames::FileFrame;
 
 /// The replacement for a server's error message, which may contain any name.
 const OMITTED_MESSAGE: &str = "(left out)";
@@ -36,6 +37,12 @@ pub struct NameMasker {
 }
 
 impl NameMasker {
+    /// Gives a file the next number, so that the numbers follow the order in which the user has named the files.
+    #[doc(hidden)]
+    pub fn add_file(&mut self, name: &str) {
+        self.pseudonym(name, NameKind::File);
+    }
+
     /// Masks all names in a report.
     pub fn mask_report(&mut self, report: &mut Report) {
         // The pattern is exhaustive, so that a new field cannot be forgotten.
@@ -90,6 +97,7 @@ impl NameMasker {
             }
             self.mask_text(&mut item.reason);
             self.mask_text(&mut item.text);
+            self.mask_file(item.frame_in_file.as_deref_mut());
         }
         for lane in &mut timeline.lanes {
             self.mask_text(&mut lane.name);
@@ -110,6 +118,7 @@ impl NameMasker {
         self.mask_text(&mut entry.remedy);
         for change in &mut entry.preceded_by {
             self.mask_text(&mut change.text);
+            self.mask_file(change.frame_in_file.as_deref_mut());
         }
         for related in &mut entry.related {
             self.mask_entry(related);
@@ -123,6 +132,18 @@ impl NameMasker {
         // A filter may contain names.
         if !entry.filter.starts_with(FRAME_FILTER_PREFIX) {
             entry.filter.clone_from(&entry.proof_filter);
+            entry.filter_in_files.clone_from(&entry.proof_filter_in_files);
+        }
+        for filter in entry.filter_in_files.iter_mut().chain(&mut entry.proof_filter_in_files) {
+            self.mask_text(&mut filter.file);
+        }
+        self.mask_file(entry.first_frame_in_file.as_deref_mut());
+        self.mask_file(entry.last_frame_in_file.as_deref_mut());
+    }
+
+    fn mask_file(&mut self, frame: Option<&mut FileFrame>) {
+        if let Some(frame) = frame {
+            self.mask_text(&mut frame.file);
         }
     }
 
@@ -137,6 +158,8 @@ impl NameMasker {
             event.summary_length = Some(summary.len());
         }
         self.mask_text(&mut event.text);
+        self.mask_file(event.frame_in_file.as_deref_mut());
+        self.mask_file(event.last_frame_in_file.as_deref_mut());
     }
 
     fn mask_cells(&mut self, cells: &mut Cells) {

@@ -10,6 +10,7 @@ use kraft_state::thresholds::LONG_AGO;
 use kraft_state::{RecordedChange, State};
 
 use crate::changes::describe_cluster_change;
+use crate::file_frames::FileFrame;
 use crate::scope::Labels;
 
 /// A change of the cluster shortly before an [`Entry`](crate::Entry) began. It need not be the cause.
@@ -20,6 +21,9 @@ pub struct PrecedingChange {
     pub time: Timestamp,
     /// The frame with that request or record.
     pub frame: u32,
+    /// With several files: where `frame` is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub frame_in_file: Option<Box<FileFrame>>,
     /// What has changed, who has requested it if the capture shows that, and how long before the entry.
     pub text: RedactableText,
 }
@@ -69,6 +73,7 @@ impl<'a> ChangeHistory<'a> {
             preceding.push(PrecedingChange {
                 time: recorded.at.time,
                 frame: recorded.at.frame,
+                frame_in_file: None,
                 text: write(text),
             });
         }

@@ -280,7 +280,7 @@ impl<'a> TableContext<'a> {
         let Some(id) = client.id else { return filter };
         write_filter("kraft.client_id", id, self.state, &mut filter);
         if self.shared_ids.contains(&id) && !filter.is_empty() {
-            super::filter::add_host(client.host, &self.state.names, &mut filter.text);
+            super::filter::add_client_host(client.host, self.state, &mut filter.text);
         }
         filter.compact()
     }
@@ -393,15 +393,12 @@ impl<K: Copy + Eq + Hash, R, const MAX: usize> Rows<K, R, MAX> {
     }
 }
 
-/// Writes a display filter for a name: `kraft.group == "billing"`. Writes nothing if the name is long or has special
-/// characters.
+/// Writes a display filter for a name: `kraft.group == "billing"`. Writes nothing if the name cannot be
+/// [escaped](super::filter::escape).
 pub(crate) fn write_filter(field: &str, name: Name, state: &State, out: &mut RedactableText) {
-    let bytes = state.names.bytes(name);
-    if name.is_known() && super::filter::is_quotable(&bytes) {
+    if let Some(escaped) = super::filter::escape(name, &state.names) {
         let _ = write!(out.text, "{field} == \"");
-        out.write_name(name.kind(), |text| {
-            text.extend(bytes.iter().map(|byte| char::from(*byte)));
-        });
+        out.write_name(name.kind(), |text| text.push_str(&escaped));
         out.text.push('"');
     }
 }

@@ -19,6 +19,8 @@ pub(crate) fn reader_of<'a>(
     options: &AuxiliaryFiles,
 ) -> io::Result<Reader<'a>> {
     check_files(files)?;
+    #[cfg(unix)]
+    allow_open_files(files.len());
     let mut reader = Reader::new();
     if let Some(time) = times.since {
         reader = reader.since(time);
@@ -42,6 +44,29 @@ pub(crate) fn reader_of<'a>(
         };
     }
     Ok(reader)
+}
+
+/// Raises the soft limit of open files, which is 256 on macOS, so that all captures can be open at once. If that fails, the
+/// output names the files that were left out.
+#[cfg(unix)]
+fn allow_open_files(captures: usize) {
+    use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
+
+    /// The searches for topic names and for transactions read the captures beside the main pass.
+    const PASSES: rlim_t = 3;
+    const OTHER_FILES: rlim_t = 64;
+    /// macOS may reject a higher limit than its `OPEN_MAX`, even without a hard limit.
+    const PORTABLE_LIMIT: rlim_t = 10_240;
+
+    let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) else {
+        return;
+    };
+    let wanted = hard.min(PASSES * captures as rlim_t + OTHER_FILES);
+    for limit in [wanted, wanted.min(PORTABLE_LIMIT)] {
+        if limit <= soft || setrlimit(Resource::RLIMIT_NOFILE, limit, hard).is_ok() {
+            return;
+        }
+    }
 }
 
 /// Whether a name on the command line stands for standard input.

@@ -12,7 +12,7 @@ use pcap_file::DataLink;
 use super::connection_map::{ConnectionMap, StreamSet};
 use crate::merge::{CaptureSource, MergedCaptures};
 use crate::packet::Packet;
-use crate::pipeline::{ProgressHandler, ReaderProgress};
+use crate::pipeline::{ProgressHandler, ReaderProgress, describe_unopened_files};
 use crate::redact::FlowId;
 
 /// The frames of an extract.
@@ -69,26 +69,25 @@ impl Replay<'_, '_> {
     ) -> io::Result<()> {
         const MIN_SILENCE: TimeDelta = TimeDelta::from_millis(1000);
 
-        let changed = || io::Error::other("A capture has changed while it was read. Copy it first");
         let sources = self.sources.iter().map(CaptureSource::again);
         let mut captures = MergedCaptures::new(sources.collect::<io::Result<_>>()?)?;
         let has_ends = matches!(selection, FrameSelection::StreamsAndEnds(_));
         let mut start = None;
         let mut last_selected = None;
         let mut expected = self.fingerprints;
-        let mut frame = 0;
+        let mut frame = 0_u32;
         while let Some((&next, rest)) = expected.split_first() {
             let Poll::Ready(Some(merged)) = captures.next_packet(&mut |_| {}) else {
-                return Err(changed());
+                return Err(explain_difference(&captures));
             };
             let packet = merged.packet;
-            frame += 1;
+            frame = frame.saturating_add(merged.other_frames).saturating_add(1);
             if self.times.as_ref().is_some_and(|times| !times.contains(&packet.time)) {
                 continue;
             }
             expected = rest;
             if fingerprint(&packet) != next {
-                return Err(changed());
+                return Err(explain_difference(&captures));
             }
 
             let start = *start.get_or_insert_with(|| emptied(&packet));
@@ -106,6 +105,14 @@ impl Replay<'_, '_> {
             require_unbroken((self.on_progress)(ReaderProgress::of(&captures, false).as_pass(1)))?;
         }
         Ok(())
+    }
+}
+
+/// The error for a pass that does not get the packets of the first one.
+fn explain_difference(captures: &MergedCaptures) -> io::Error {
+    match describe_unopened_files(&captures.unopened_files) {
+        Some(limit) => io::Error::other(limit.to_string()),
+        None => io::Error::other("A capture has changed while it was read. Copy it first"),
     }
 }
 

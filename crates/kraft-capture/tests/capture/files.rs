@@ -13,12 +13,32 @@ use kraft_testing::files::{empty_folder, in_repository, write_file};
 use kraft_testing::frames::{ETHERNET_HEADER_LEN, Frame, frames, pcap, pcap_with_link_type};
 use kraft_testing::wire::with_size_prefix;
 use pcap_file::DataLink;
+use serde_json::Value;
 
 const WITH_PROBLEM: &str = "captures/faults/problem-duplicate-id.pcap";
 const HEALTHY: &str = "captures/versions/typical-v4.pcap";
 
 fn report_of(capture: &[u8]) -> Report {
     report_from(capture).expect("the capture should be valid")
+}
+
+/// A report as JSON, without what says in which file a frame is. `several_files.rs` tests that.
+fn without_files(report: &Report) -> Value {
+    let mut json = serde_json::to_value(report).expect("a report is JSON");
+    let mut unvisited = vec![&mut json];
+    while let Some(value) = unvisited.pop() {
+        match value {
+            Value::Object(object) => {
+                object.retain(|key, _| !key.contains("_in_file"));
+                unvisited.extend(object.values_mut());
+            }
+            Value::Array(items) => unvisited.extend(items),
+            // A row cites a frame at the end of its problem.
+            Value::String(text) => text.truncate(text.rfind(" (frame ").unwrap_or(text.len())),
+            _ => {}
+        }
+    }
+    json
 }
 
 fn expected_report() -> Report {
@@ -177,8 +197,8 @@ fn the_files_of_a_ring_buffer_are_one_capture_in_any_order() {
         reader = reader.file(path);
     }
     assert_eq!(
-        reader.report().expect("all files should be valid captures"),
-        expected_report()
+        without_files(&reader.report().expect("all files should be valid captures")),
+        without_files(&expected_report())
     );
 }
 
@@ -238,9 +258,10 @@ fn an_empty_file_of_a_ring_buffer_does_not_prevent_the_report() {
         .file(empty)
         .report()
         .expect("one valid capture should be enough");
+    assert_eq!(reasons(&report), [NotReadReason::FileDamaged]);
     assert_eq!(
-        (reasons(&report), report.problems),
-        (vec![NotReadReason::FileDamaged], expected_report().problems)
+        without_files(&report)["problems"],
+        without_files(&expected_report())["problems"]
     );
 }
 
@@ -288,7 +309,7 @@ fn pcapng_is_read_in_both_byte_orders_whatever_its_options_are() {
         let mut file = [
             block(0x0a0d_0d0a, section.as_flattened()),
             block(1, interface.as_flattened()),
-            block(0xbad, b"odd"),
+            block(0x8000_0bad, b"odd"),
         ]
         .concat();
         for (time, bytes) in frames(WITH_PROBLEM) {

@@ -7,6 +7,7 @@ use maud::{Markup, html};
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
 use crate::entry::EvidenceItem;
+use crate::file_frames::describe_frame;
 use crate::text::entry::Label;
 use crate::text::lines::TimeFormat;
 use crate::text::report::EntryList;
@@ -87,6 +88,7 @@ fn entry(
         Certainty::Likely => "likely",
         Certainty::Symptom => "cause unknown",
     };
+    let lines = entry.lines(time_format, limits.entries, " See the JSON report.", false);
     html! {
         article id=(anchor(list, index)) class=(list.class) {
             h3 {
@@ -96,12 +98,15 @@ fn entry(
             }
             p.cause { (limits.truncate(&entry.title())) }
             dl.labeled {
-                @for (label, text) in entry.lines(time_format, limits.entries, " See the JSON report.", false) {
+                @for (position, (label, text)) in lines.iter().enumerate() {
                     dt { (label.text()) }
-                    @if label == Label::Packets {
-                        dd.faint { code { (limits.truncate(&text)) } " (rule " (limits.truncate(&entry.rule)) ")" }
+                    @if *label == Label::Packets {
+                        dd.faint {
+                            code { (limits.truncate(text)) }
+                            @if position + 1 == lines.len() { " (rule " (limits.truncate(&entry.rule)) ")" }
+                        }
                     } @else {
-                        dd { (limits.truncate(&text)) }
+                        dd { (limits.truncate(text)) }
                     }
                 }
             }
@@ -130,7 +135,8 @@ fn sequence_diagram(proof: &[EvidenceItem], time_format: TimeFormat, limits: Pag
             .parties { @for party in &parties { b { (limits.truncate(party)) } } }
             @for item in proof {
                 .step {
-                    span.faint { (time_format.millis(item.time)) ", frame " (item.frame) }
+                    @let frame = describe_frame(item.frame, item.frame_in_file.as_deref());
+                    span.faint { (time_format.millis(item.time)) ", frame " (limits.truncate(&frame)) }
                     @if let Some([client, server]) = parties_of(item) {
                         (arrow(item, column(client), column(server), limits))
                     } @else {

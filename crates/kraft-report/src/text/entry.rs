@@ -9,6 +9,7 @@ use kraft_protocol::util::Timestamp;
 
 use super::lines::{FAINT, INDENT, Lines, NORMAL, Style, TimeFormat, with_full_stop};
 use crate::entry::{Entry, MAX_LISTED};
+use crate::file_frames::{FileFilter, describe_frame};
 use crate::preceding::PrecedingChange;
 use crate::updates::ProblemUpdate;
 
@@ -86,7 +87,12 @@ impl Entry {
         if omitted > 0 {
             lines.push((Label::Related, format!("{omitted} not shown.{more}")));
         }
-        lines.push((Label::Packets, self.proof_filter.clone()));
+        if self.proof_filter_in_files.is_empty() {
+            lines.push((Label::Packets, self.proof_filter.clone()));
+        }
+        for FileFilter { file, filter } in &self.proof_filter_in_files {
+            lines.push((Label::Packets, format!("{file}: {filter}")));
+        }
         lines
     }
 
@@ -128,7 +134,10 @@ impl Entry {
 
     /// `Topic orders was deleted by cleanup on 10.0.0.7, 2.1 s earlier (frame 175)`, for each preceding change.
     fn changes_before(&self) -> Vec<LabeledLine> {
-        let describe = |change: &PrecedingChange| format!("{} (frame {}).", change.text, change.frame);
+        let describe = |change: &PrecedingChange| {
+            let frame = describe_frame(change.frame, change.frame_in_file.as_deref());
+            format!("{} (frame {frame}).", change.text)
+        };
         let changes = self.preceded_by.iter();
         changes.map(|change| (Label::Before, describe(change))).collect()
     }
@@ -175,7 +184,7 @@ impl Entry {
     /// Adds some of the entry's lines to a text, with their labels in a column.
     pub(super) fn add_lines(&self, lines: &[LabeledLine], out: &mut Lines) {
         let width = lines.iter().map(|(label, _)| label.text().len()).max().unwrap_or(0);
-        for (label, text) in lines {
+        for (index, (label, text)) in lines.iter().enumerate() {
             let margin = format!("{INDENT}{:width$}  ", label.text());
             if *label != Label::Packets {
                 out.paragraph(NORMAL, &margin, text);
@@ -183,6 +192,10 @@ impl Entry {
             }
             // A filter with line breaks could not be pasted.
             let filter = format!("{margin}{text}");
+            if index + 1 < lines.len() {
+                out.line(FAINT, &filter);
+                continue;
+            }
             let rule = format!("(rule {})", self.rule.as_str());
             let both = format!("{filter}  {rule}");
             if out.fits(&both) {

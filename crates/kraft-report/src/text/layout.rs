@@ -125,10 +125,16 @@ impl TextColumn {
         let column_type = info.column_type;
 
         let mut texts = vec![info.heading.to_owned()];
-        for cell in shown_cells(info, rows, all_rows) {
-            let text = match (column_type, &cell) {
-                (ColumnType::Time, Cell::Float(seconds)) => format!("{seconds:.1} s"),
-                (_, cell) => column_type.format(cell),
+        for (cell, row) in shown_cells(info, rows, all_rows).zip(rows) {
+            let in_file = if info.key == "frame" {
+                row.get("frame_in_file")
+            } else {
+                None
+            };
+            let text = match (column_type, &cell, in_file) {
+                (_, _, Some(place)) => format!("{} of {}", place.member("frame"), place.member("file")),
+                (ColumnType::Time, Cell::Float(seconds), _) => format!("{seconds:.1} s"),
+                (_, cell, _) => column_type.format(cell),
             };
             texts.push(sanitize(if text.is_empty() { UNKNOWN } else { &text }));
         }

@@ -12,6 +12,7 @@ use super::lines::{BOLD, FAINT, INDENT, Lines, NORMAL, Style, TextStyle, TimeFor
 use crate::cell::Cells;
 use crate::entry::{Entry, MAX_ENTRIES_SHOWN};
 use crate::events::{EVENTS_TABLE, Event, Importance, ShownEvent, split_by_importance};
+use crate::file_frames::describe_frame;
 use crate::headline::Headline;
 use crate::menu::{self, Submenu};
 use crate::overview::{MAX_OVERVIEW_ROWS, OverviewSection};
@@ -616,16 +617,12 @@ impl<'a> ReportWriter<'a> {
 impl Event {
     /// Says where the event occurred: `frame 7`, or `3 times, frames 7 to 20`.
     pub(crate) fn frames(&self) -> String {
-        let Event {
-            frame,
-            count,
-            last_frame,
-            ..
-        } = *self;
-        match count {
-            1 => format!("frame {frame}"),
-            _ if frame == last_frame => format!("{count} times, frame {frame}"),
-            _ => format!("{count} times, frames {frame} to {last_frame}"),
+        let first = describe_frame(self.frame, self.frame_in_file.as_deref());
+        let last = describe_frame(self.last_frame, self.last_frame_in_file.as_deref());
+        match self.count {
+            1 => format!("frame {first}"),
+            count if first == last => format!("{count} times, frame {first}"),
+            count => format!("{count} times, frames {first} to {last}"),
         }
     }
 
