@@ -6,12 +6,8 @@ use foldhash::HashMap;
 use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_export::{RecordExport, RecordFile, Transfer};
 use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::limits;
 use kraft_report::{ResetLoss, not_read};
-
-/// The time that Wireshark needs for its list grows with the square of the rows.
-const MAX_OBJECTS: usize = 20_000;
-/// Wireshark keeps all values in memory, and they are decompressed.
-const MAX_BYTES: usize = 500_000_000;
 
 /// The state of one pass over the capture.
 #[derive(Debug, Default)]
@@ -69,7 +65,7 @@ impl ObjectList {
             let Some(mut file) = RecordFile::of(&record, self.count + 1) else {
                 continue;
             };
-            if self.count == MAX_OBJECTS || self.bytes + file.bytes.len() > MAX_BYTES {
+            if self.count == limits::OBJECTS || self.bytes + file.bytes.len() > limits::OBJECT_BYTES {
                 self.is_full = true;
                 self.export = RecordExport::default();
                 return Some(format!(

@@ -136,6 +136,12 @@ impl<'p> Packet<'p> {
         unsafe { sys::kraft_depend_on(self.pinfo, frame) };
     }
 
+    /// Keeps epan from taking the items of a large message for an endless loop. The caller has to limit them itself.
+    pub(super) fn reset_item_count(&self) {
+        // SAFETY: the function only sets a number in the data of the tree, and accepts null.
+        unsafe { sys::kraft_reset_item_count(self.tree) };
+    }
+
     /// Adds an expert item of which only the severity is needed.
     pub(super) fn add_severity(&self, expert: RegisteredExpert) {
         // SAFETY: the call is guarded.

@@ -12,6 +12,8 @@ use crate::harness::tshark::{Tshark, statistics, tshark};
 
 /// The memory that the plugin may add to that of tshark for a capture of [`SIZE`], in KiB.
 const MAX_MEMORY: u64 = 64 << 10;
+/// The same under a filter on the fields of records, for which all records of a message are decoded at once.
+const MAX_MEMORY_WITH_RECORDS: u64 = 1 << 20;
 /// The instructions that one pass of tshark may need for a capture of [`SIZE`], with its start and all tables.
 const MAX_INSTRUCTIONS: u64 = 16_900 * SIZE as u64;
 /// The instructions that each line of a printed protocol tree may add.
@@ -63,8 +65,14 @@ fn no_hostile_records_exceed_the_memory_bound_under_a_filter_or_in_an_export() {
             let peak = tshark().peak_memory(&[&["-n", "-q", "-r", &file], &options[..]].concat());
             let added = peak.saturating_sub(baseline);
             println!("{added:6} KiB: {} {options:?}", worst.description);
+            let reads_all_records = options[1].starts_with("kraft.record") || options[1] == "kraft,records";
             assert!(
-                added <= MAX_MEMORY,
+                added
+                    <= if reads_all_records {
+                        MAX_MEMORY_WITH_RECORDS
+                    } else {
+                        MAX_MEMORY
+                    },
                 "{} {options:?}: {} MB",
                 worst.description,
                 added >> 10

@@ -4,6 +4,7 @@ mod example;
 mod from_git;
 mod incident;
 #[cfg(feature = "plugin")]
+mod limits;
 pub(crate) mod pages;
 mod readme;
 mod testing_page;

@@ -196,6 +196,7 @@ fn topic_and_direction_select_the_same_records_as_in_the_command() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_filter_finds_the_last_record_of_a_large_response_or_tshark_warns() {
     let search = |batches: i64| {
         let records: Vec<u8> = (0..batches)
@@ -208,7 +209,26 @@ fn a_filter_finds_the_last_record_of_a_large_response_or_tshark_warns() {
         (frames.lines().count(), errors.contains("filters and -e miss some"))
     };
     assert_eq!(search(8), (1, false));
-    assert_eq!(search(20), (0, true));
+    assert_eq!(search(100), (1, false));
+    assert_eq!(search(190), (0, true));
+}
+
+/// The filter needs more items than Wireshark allows in a tree.
+#[test]
+#[ignore = "slow"]
+fn a_filter_finds_the_last_of_three_million_records_in_50_mb() {
+    const RECORDS: i64 = 3_000_000;
+    let thousand = Vec::from_iter((0..1000).map(|delta| record(delta, b"12345678")));
+    let records = Vec::from_iter(
+        (0..RECORDS)
+            .step_by(1000)
+            .flat_map(|offset| batch(offset, 0, &thousand)),
+    );
+    assert!(records.len() > 47_000_000, "{}", records.len());
+    let capture = TrafficWriter::capture(|traffic| traffic.consume("t", 1, &records));
+    let file = tshark().write("50-mb.pcap", &capture);
+    let filter = format!("kraft.record.offset == {}", RECORDS - 1);
+    assert_eq!(tshark().run(&["-r", &file, "-Y", &filter]).lines().count(), 1);
 }
 
 #[test]

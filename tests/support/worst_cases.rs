@@ -372,6 +372,9 @@ pub const RECORDS: &[WorstCase] = &[
     worst_case("partitions that become 16 MB of zeros each", |traffic| {
         traffic.consume_from_many_partitions("t", &batch_with_payload(0, 4, 1, &bombs::zstd_zeros(16_000_000)));
     }),
+    worst_case("partitions that become 300 MB of zeros each", |traffic| {
+        traffic.consume_from_many_partitions("t", &batch_with_payload(0, 4, 1, &bombs::zstd_zeros(300_000_000)));
+    }),
     worst_case("zstd frames that need room for 16 MiB, and are empty", |traffic| {
         let frame = [&bombs::ZSTD_HEADER[..], &[0; 3 * 127], &[1, 0, 0]].concat();
         traffic.consume_from_many_partitions("t", &batch_with_payload(0, 4, 0, &frame));

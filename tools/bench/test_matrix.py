@@ -22,6 +22,11 @@ RECORDS = {
     **dict.fromkeys(["gzip-singles", "zstd-singles"], 200),
     "large-value": 2,
     "wide": 0,
+    "partitions": 2000,
+    "groups": 100,
+    "transit": 26_000,
+    "large-fetch": 1000,
+    "load-test": 1000,
 }
 
 

@@ -2,20 +2,17 @@
 
 use foldhash::HashSet;
 use kraft_diagnosis::{EvictionCost, checks};
-use kraft_protocol::util::ConnectionId;
+use kraft_protocol::util::{ConnectionId, limits};
 use kraft_state::ClientsAndGroups;
 
 use super::Analysis;
-
-/// The number of departed clients that are kept, and of empty groups.
-const MAX_DEPARTED: usize = 2_000;
 
 impl Analysis {
     /// Evicts the departed clients and empty groups beyond the limit, if the state has grown since the last time.
     #[inline]
     pub(crate) fn limit_departed(&mut self) {
-        if self.evicts_departed && self.state.population() > MAX_DEPARTED.max(self.population_to_check) {
-            self.evict_departed(MAX_DEPARTED);
+        if self.evicts_departed && self.state.population() > limits::DEPARTED.max(self.population_to_check) {
+            self.evict_departed(limits::DEPARTED);
             let population = self.state.population();
             self.population_to_check = population + population / 8;
         }

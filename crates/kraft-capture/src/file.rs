@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Read};
 use std::ops::Range;
 
 use flate2::read::MultiGzDecoder;
-use kraft_protocol::util::Timestamp;
+use kraft_protocol::util::{Timestamp, limits};
 use pcap_file::pcap::PcapParser;
 use pcap_file::{DataLink, PcapError, TsResolution};
 
@@ -14,13 +14,6 @@ use super::pcapng::{self, DECRYPTION_SECRETS_BLOCK, PcapNgSection};
 
 /// The initial size of the read buffer in bytes. This fits into a CPU cache, and is tcpdump's largest snap length.
 const BUFFER_SIZE: usize = 256 << 10;
-
-/// The size in bytes of the largest pcapng block, as in Wireshark's reader for all common link types. A larger length
-/// means that the file is corrupt.
-const MAX_BLOCK_SIZE: usize = 16 << 20;
-
-/// The size in bytes of the largest Decryption Secrets Block, which holds about 400,000 handshakes.
-const MAX_SECRETS_SIZE: usize = 256 << 20;
 
 /// The length in bytes of the header before each packet in a pcap file.
 const PCAP_RECORD_HEADER: usize = 16;
@@ -211,10 +204,12 @@ impl FileFormat {
         match self {
             FileFormat::Pcap(parser) => {
                 let snap_length = parser.header().snaplen as usize;
-                snap_length.clamp(BUFFER_SIZE, MAX_BLOCK_SIZE) + PCAP_RECORD_HEADER
+                snap_length.clamp(BUFFER_SIZE, limits::BLOCK_BYTES) + PCAP_RECORD_HEADER
             }
-            FileFormat::PcapNg(_) if secrets_types.iter().any(|bytes| start.starts_with(bytes)) => MAX_SECRETS_SIZE,
-            FileFormat::Unknown | FileFormat::PcapNg(_) => MAX_BLOCK_SIZE,
+            FileFormat::PcapNg(_) if secrets_types.iter().any(|bytes| start.starts_with(bytes)) => {
+                limits::SECRETS_BYTES
+            }
+            FileFormat::Unknown | FileFormat::PcapNg(_) => limits::BLOCK_BYTES,
         }
     }
 

@@ -9,7 +9,7 @@ use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_export::{Message, ProxyLink};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
-use kraft_protocol::util::{ConnectionId, Direction, PduId, Timestamp};
+use kraft_protocol::util::{ConnectionId, Direction, PduId, Timestamp, limits};
 use kraft_report::NotRead;
 use kraft_report::not_read::describe_oversized_messages;
 use kraft_state::facts::produce::expects_response;
@@ -17,9 +17,6 @@ use kraft_state::{CopyStatus, HeldSuspects, State, count_with_example};
 
 use super::dissect::PduObserver;
 use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
-
-/// The memory in bytes that the messages behind a request may take while it waits for its response.
-const MAX_QUEUED_BYTES: usize = 256 << 20;
 
 /// A lazy iterator over the messages of captures, in frame order. It reads ahead to the response of each request.
 ///
@@ -164,7 +161,8 @@ impl MessageQueue {
 
     /// Whether the first message has nothing to wait for, or cannot wait any longer.
     fn is_ready(&self) -> bool {
-        self.queued_bytes > MAX_QUEUED_BYTES || self.queued.front().is_some_and(|first| !first.awaits_response)
+        self.queued_bytes > limits::QUEUED_MESSAGE_BYTES
+            || self.queued.front().is_some_and(|first| !first.awaits_response)
     }
 
     /// Removes the first message. `is_finished` says that no more messages will be added.

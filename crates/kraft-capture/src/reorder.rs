@@ -6,11 +6,10 @@
 use std::collections::VecDeque;
 
 use kraft_net::{MAX_RETRANSMISSION_DISTANCE, MAX_SIZE, Segment, SeqRange, seq_distance};
-use kraft_protocol::util::{FrameRef, TimeDelta};
+use kraft_protocol::util::{FrameRef, TimeDelta, limits};
 
-/// How many segments and bytes may wait behind a hole. Linux's receive window is at most 6 MB.
+/// How many segments may wait behind a hole.
 const MAX_WAITING_SEGMENTS: usize = 8192;
-const MAX_WAITING_BYTES: usize = 8 << 20;
 
 /// How long segments wait behind a hole if the capture has no ACKs.
 const HOLE_TIMEOUT: TimeDelta = TimeDelta::from_secs(3);
@@ -206,7 +205,8 @@ impl ReorderBuffer {
             let is_in_order = self
                 .next_seq
                 .is_some_and(|next| seq_distance(first.header.sequence, next) <= 0);
-            let is_over_limit = self.waiting.len() > MAX_WAITING_SEGMENTS || self.waiting_bytes > MAX_WAITING_BYTES;
+            let is_over_limit =
+                self.waiting.len() > MAX_WAITING_SEGMENTS || self.waiting_bytes > limits::REORDERED_BYTES;
             if !(is_in_order || is_over_limit || skips_hole_before(&first.header)) {
                 return;
             }

@@ -3,11 +3,10 @@
 use flate2::{Decompress, FlushDecompress, Status};
 use kraft_protocol::bytes::WorkBudget;
 use kraft_protocol::decode::{Codec, DecompressOutcome, decompress};
+use kraft_protocol::util::limits;
 
 use crate::problem::{DatumCause, DatumDefect};
 
-/// The maximum size of a decompressed key or value in bytes.
-const MAX_SIZE: usize = 16 << 20;
 /// The number of bytes that are decompressed at a time.
 const STEP: usize = 16 << 10;
 
@@ -35,7 +34,7 @@ impl Inflater {
     pub(crate) fn restart(&mut self, length: usize, max_len: usize) {
         self.output.clear();
         self.budget = WorkBudget::of_message(length);
-        self.budget.bytes = self.budget.bytes.min(max_len).min(MAX_SIZE);
+        self.budget.bytes = self.budget.bytes.min(max_len).min(limits::INFLATED_BYTES);
     }
 
     /// Decompresses `input`, and appends the result to the output.
@@ -48,7 +47,14 @@ impl Inflater {
             Compression::Deflate => self.inflate(input, false),
             Compression::Zlib => self.inflate(input, true),
             Compression::Kafka(codec) => {
-                let outcome = decompress(codec, input, false, MAX_SIZE, &mut self.budget, &mut self.buffer);
+                let outcome = decompress(
+                    codec,
+                    input,
+                    false,
+                    limits::INFLATED_BYTES,
+                    &mut self.budget,
+                    &mut self.buffer,
+                );
                 self.output.extend_from_slice(&self.buffer);
                 outcome
             }

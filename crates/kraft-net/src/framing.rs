@@ -7,7 +7,7 @@
 //! Without a known boundary, a size prefix is only a *candidate*. The host then reassembles one segment at a time, and a
 //! message that starts with a later segment replaces the candidate. So a wrong size does not swallow what follows.
 
-use kraft_protocol::util::Direction;
+use kraft_protocol::util::{Direction, limits};
 
 use super::recognize::{
     CORRELATION_ID_LENGTH, HEADER_TO_CLIENT_ID, RequestLikelihood, api_key_and_version, client_id_likelihood,
@@ -17,7 +17,7 @@ use super::sequence::{SeqRange, seq_distance};
 
 /// The default of Kafka's `socket.request.max.bytes`. A larger size prefix is implausible, unless the user raises the
 /// limit.
-pub const MAX_SIZE: u32 = 100 << 20;
+pub const MAX_SIZE: u32 = limits::MESSAGE_BYTES;
 
 /// The length in bytes of the size prefix that starts every PDU.
 pub const SIZE_PREFIX_LENGTH: u32 = 4;

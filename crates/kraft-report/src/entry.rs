@@ -9,7 +9,7 @@ use kraft_diagnosis::{
     JudgedEpisode, LoggedFinding, Sentence, Status, say,
 };
 use kraft_protocol::bytes::Severity;
-use kraft_protocol::util::{Endpoint, FrameRef, Name, NameKind, NameTable, RedactableText, Timestamp};
+use kraft_protocol::util::{Endpoint, FrameRef, Name, NameKind, NameTable, RedactableText, Timestamp, limits};
 use kraft_state::facts::ClientKey;
 use kraft_state::{ReaderId, State};
 
@@ -243,7 +243,7 @@ impl Tally {
 }
 
 /// The maximum number of entries in a report, with those that are folded under others. Each takes some kilobytes.
-pub(crate) const MAX_ENTRIES: usize = 1_000;
+pub(crate) const MAX_ENTRIES: usize = limits::ENTRIES;
 
 /// Enforces `MAX_ENTRIES`, and counts the entries that are left out.
 pub(crate) struct EntryRoom {

@@ -11,7 +11,7 @@ use kraft_diagnosis::{
     LoggedFinding, Sentence, hash_of, say,
 };
 use kraft_protocol::bytes::Severity;
-use kraft_protocol::util::{Cache, FindingId, FrameRef, OrderBy, PduId, RedactableText, Timestamp};
+use kraft_protocol::util::{Cache, FindingId, FrameRef, OrderBy, PduId, RedactableText, Timestamp, limits};
 use kraft_state::facts::TopicPartition;
 use kraft_state::facts::redirects::{PASSING_ERRORS, REDIRECTS};
 use kraft_state::thresholds::{MIN_SUSTAINED_TIME, STALE};
@@ -29,9 +29,6 @@ use super::selection::{Selection, TappedPdu};
 
 /// The name under which the events count as a table.
 pub(crate) const EVENTS_TABLE: &str = "events";
-
-/// The maximum number of events. Each tap with a timeline has its own.
-const MAX_EVENTS: usize = 5_000;
 
 /// Something that happened during the capture, once or repeatedly.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -372,7 +369,7 @@ type LatestConnectionEvents = HashMap<(&'static str, EventKey), EventKey>;
 /// Collects the events in PDUs. Like a table, it processes each PDU as it passes, so that PDUs can be evicted.
 #[derive(Debug, Default)]
 pub(crate) struct EventLog {
-    events: Rows<EventKey, PendingEvent, MAX_EVENTS>,
+    events: Rows<EventKey, PendingEvent, { limits::EVENTS }>,
     /// The keys of the group changes and of the notes in `events`, least recently used first. These events are evicted
     /// before all others.
     harmless: LinkedHashSet<EventKey, RandomState>,
@@ -382,7 +379,7 @@ pub(crate) struct EventLog {
     /// partitions have that finding.
     counted_in_pdu: HashSet<EventKey>,
     /// The event with which each fenced broker was fenced.
-    fenced_brokers: Cache<NodeId, EventKey, MAX_EVENTS>,
+    fenced_brokers: Cache<NodeId, EventKey, { limits::EVENTS }>,
     last_serial: u64,
 }
 

@@ -6,7 +6,7 @@ use kraft_analysis::Analysis;
 use kraft_diagnosis::{Sentence, say};
 use kraft_net::tls::DecryptionFailure;
 use kraft_protocol::schema;
-use kraft_protocol::util::{Name, NameTable, RedactableText};
+use kraft_protocol::util::{Name, NameTable, Overflow, RedactableText, limits};
 use kraft_state::{ByteAccount, Frontend, State, TlsHint, UnreadBytes, UnreadExample, UnreadReason, tls_servers};
 
 use super::entry::{MAX_ENTRIES, build_text};
@@ -92,11 +92,17 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
     list.add_missing_tcp();
     list.add_clock_faults();
     list.add_mixed_names();
-    for (what, count) in analysis.state().evictions() {
-        list.add_evictions(what, count);
+    for (what, overflow) in analysis.state().evictions() {
+        list.add_evictions(what, overflow);
     }
-    list.add_evictions("problems", analysis.engine().evicted_episodes.serious);
-    list.add_evictions("findings", analysis.engine().evicted_findings.serious);
+    list.add_evictions(
+        "problems",
+        Overflow::new(analysis.engine().evicted_episodes.serious, limits::EPISODES),
+    );
+    list.add_evictions(
+        "findings",
+        Overflow::new(analysis.engine().evicted_findings.serious, limits::EPISODES),
+    );
     list.add_omitted_entries(omitted_entries);
 
     list.entries
@@ -204,7 +210,11 @@ pub fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -> Optio
         count_and_frame,
         MESSAGES,
         "exceeded the limits of decompression or decoding, so some records or fields were not read",
-        "Read the records on the broker, with kafka-dump-log.sh. For the limits, see docs/performance.md",
+        &format!(
+            "kraftshark records reads batches of up to {} MiB, and kafka-dump-log.sh on the broker reads all. For the limits, see \
+             docs/reference/limits.md",
+            limits::SHOWN_RECORD_BYTES >> 20
+        ),
     )?;
     entry.reason = NotReadReason::Limit;
     Some(entry)
@@ -244,8 +254,14 @@ impl NotReadList<'_> {
         }
         list.add_unidentified_tls();
         list.add_late_segments();
-        list.add_evictions("connections at a time", state.capture.coverage.evicted_connections);
-        list.add_evictions("outstanding requests", state.capture.coverage.evicted_requests);
+        list.add_evictions(
+            "connections at a time",
+            Overflow::new(state.capture.coverage.evicted_connections, limits::CONNECTIONS),
+        );
+        list.add_evictions(
+            "outstanding requests",
+            Overflow::new(state.capture.coverage.evicted_requests, limits::REQUESTS_IN_FLIGHT),
+        );
 
         list
     }
@@ -290,7 +306,7 @@ impl NotReadList<'_> {
             UnreadReason::UnknownApi => self.add_unknown_apis(count, unread.first),
             UnreadReason::OlderLayout => self.add_older_layouts(count, unread.first),
             UnreadReason::Doubtful => self.add_doubtful_messages(count, unread.first),
-            UnreadReason::Evicted => self.add_evictions("large messages at a time", count),
+            UnreadReason::Evicted => self.add_evicted_messages(count),
         }
     }
 
@@ -667,16 +683,27 @@ impl NotReadList<'_> {
     }
 
     /// Adds evictions of one kind, unless there were none. `what` is a plural noun.
-    fn add_evictions(&mut self, what: &'static str, count: u64) {
+    fn add_evictions(&mut self, what: &'static str, Overflow { count, limit }: Overflow) {
         if count == 0 {
             return;
         }
         let text = say!(
-            "The capture has more {what} than can be tracked, so {count} had to be evicted",
+            "The capture has more {what} than the limit of {limit}, so {count} had to be evicted",
             what,
+            limit,
             count = count as i64
         );
         self.push(NotReadReason::Limit, count, text, self.advice_to_split());
+    }
+
+    fn add_evicted_messages(&mut self, count: u64) {
+        let text = say!(
+            "The messages in transit need more than the limit of {limit} MB, so {count} had to be evicted",
+            limit = limits::TRANSIT_BYTES / 1_000_000,
+            count = count as i64
+        );
+        let remedy = "Keep only some hosts (tshark -Y ... -w), or use the plugin, which has no such limit";
+        self.push(NotReadReason::Limit, count, text, remedy);
     }
 }
 

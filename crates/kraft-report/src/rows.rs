@@ -12,7 +12,7 @@ use hashlink::linked_hash_map::RawEntryMut;
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{Argument, Diagnosis, EntryGroup, FailedConnections, JudgedEpisode, Status};
 use kraft_protocol::util::{
-    BoundedMap, Endpoint, Name, OrderBy, RedactableText, TextSink, TimeDelta, Timestamp, scale,
+    BoundedMap, Endpoint, Name, OrderBy, RedactableText, TextSink, TimeDelta, Timestamp, limits,
 };
 use kraft_state::State;
 use kraft_state::facts::ClientKey;
@@ -26,9 +26,9 @@ use super::section::{ColumnInfo, InOverview, Shown, TableSection};
 use super::selection::Selection;
 
 /// The maximum number of rows that a section shows.
-pub(crate) const MAX_ROWS: usize = 11_000;
+pub(crate) const MAX_ROWS: usize = limits::ROWS;
 /// The maximum number of rows that are counted. Which of them are shown is only known at the end.
-const MAX_COUNTED_ROWS: usize = scale::PARTITIONS;
+const MAX_COUNTED_ROWS: usize = limits::PARTITIONS;
 /// The maximum number of cells in all lists of a section. A list that no longer fits becomes an unknown cell, because
 /// lists are never truncated.
 const MAX_NESTED_CELLS: usize = 250_000;

@@ -162,6 +162,8 @@ impl Tap {
 
 /// Collects the full report, for a host that has no display filter and passes each PDU once.
 pub struct UnfilteredTap {
+    /// Whether the report needs the clients and groups that have left, so that the host must not evict them.
+    pub keeps_departed: bool,
     tap: Tap,
     evidence: EvidenceLog,
 }
@@ -169,6 +171,7 @@ pub struct UnfilteredTap {
 impl Default for UnfilteredTap {
     fn default() -> UnfilteredTap {
         UnfilteredTap {
+            keeps_departed: false,
             tap: Tap {
                 selection: Selection::all(),
                 ..Tap::new(JSON_TAP)

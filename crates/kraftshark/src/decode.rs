@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use etherparse::{SlicedPacket, TcpSlice, TransportSlice};
 use kraft_capture::{Decoder, MessagePart};
 use kraft_export::{Decoded, Validity};
+use kraft_protocol::util::limits;
 
 use crate::arguments::DecodeArguments;
 use crate::exit_status::{EXIT_INCOMPLETE, EXIT_PROBLEMS};
@@ -15,8 +16,6 @@ use crate::files::is_stdin;
 use crate::messages::{open, print_message};
 use crate::paste::{self, Notation};
 
-/// The maximum size of an input in bytes. The dump of Kafka's largest request by `xxd` fits.
-const MAX_INPUT_BYTES: usize = 512 << 20;
 /// The first bytes of pcap files in both byte orders and resolutions, and of pcapng files.
 const CAPTURE_MAGICS: [u32; 5] = [0xa1b2_c3d4, 0xd4c3_b2a1, 0xa1b2_3c4d, 0x4d3c_b2a1, 0x0a0d_0d0a];
 /// The lengths of the headers before IP: none, loopback, Ethernet, Linux's cooked v1, Ethernet with a VLAN, cooked v2.
@@ -123,12 +122,12 @@ fn read_input(input: &Path, number: usize, notation: Option<Notation>) -> io::Re
 fn read_stream(name: &str, stream: impl Read, notation: Option<Notation>) -> io::Result<Vec<u8>> {
     let fail = |text: String| io::Error::other(format!("{name} {text}"));
     let mut content = Vec::new();
-    let result = stream.take(MAX_INPUT_BYTES as u64 + 1).read_to_end(&mut content);
+    let result = stream.take(limits::PASTED_BYTES as u64 + 1).read_to_end(&mut content);
     result.map_err(|error| fail(format!("cannot be read: {error}")))?;
-    if content.len() > MAX_INPUT_BYTES {
+    if content.len() > limits::PASTED_BYTES {
         return Err(fail(format!(
             "has more than {} MiB. Decode it in parts",
-            MAX_INPUT_BYTES >> 20
+            limits::PASTED_BYTES >> 20
         )));
     }
     if notation == Some(Notation::Raw) {

@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use kraft_capture::Reader;
-use kraft_report::Report;
+use kraft_report::{Narrowing, Report};
 
 use crate::arguments::{AnalysisOptions, ReportArguments};
 use crate::files::{is_pipe, reader_of};
@@ -43,6 +43,9 @@ fn configure_reader(arguments: &ReportArguments) -> io::Result<Reader<'static>> 
 
     if !options.json && !options.html {
         reader = reader.without_charts();
+    }
+    if options.names.to_narrowing() != Narrowing::default() {
+        reader = reader.keep_departed();
     }
     if options.mask {
         reader = reader.mask();

@@ -20,6 +20,13 @@ kraft_set_expanded(int subtree)
 }
 
 void
+kraft_reset_item_count(proto_tree *tree)
+{
+    if (tree)
+        PTREE_DATA(tree)->count = 0;
+}
+
+void
 kraft_depend_on(packet_info *pinfo, guint32 frame)
 {
 #if KRAFT_WIRESHARK >= 402

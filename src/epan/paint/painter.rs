@@ -4,6 +4,7 @@ use kraft_analysis::AnnotatedPdu;
 use kraft_datum::{DatumDecoder, DatumProblem};
 use kraft_diagnosis::ExpertItem;
 use kraft_protocol::bytes::{ByteRange, FieldId, FoundValue};
+use kraft_protocol::util::limits;
 use kraft_protocol::views::batches::Record;
 use smallvec::SmallVec;
 
@@ -14,24 +15,23 @@ use crate::epan::frames::FrameNumbers;
 use crate::epan::proto_tree::{Item, Packet};
 use crate::epan::registry::RegisteredExpert;
 
-/// From this number of items on, nothing more is shown.
-pub(super) const MAX_ITEMS: u32 = 900_000;
-
 /// The number of items from which on nothing more is added for a PDU.
 ///
-/// An item takes about 300 bytes, so if only a filter reads the items, their number is limited in proportion to the
-/// size of the message. This lower limit only applies in tshark without `-e`, where a warning can be printed. It does
-/// not apply if keys or values are decoded, because they have a field for every few bytes: see [`datum_budget`].
+/// An item takes about 300 bytes, so if only a filter reads the items, their number is in proportion to the size of the
+/// message. A small message only gets fewer in tshark without `-e`, where a warning can be printed, and not if keys or values
+/// are decoded, because they have a field for every few bytes: see [`datum_budget`].
 pub(super) fn max_items(packet: &Packet) -> u32 {
     const ITEMS_PER_BYTE: u32 = 2;
-    const ITEMS_OF_LARGE_MESSAGE: u32 = 90_000;
-    const BYTES_PER_FURTHER_ITEM: u32 = 12;
+    const BYTES_PER_FURTHER_ITEM: u32 = 8;
 
-    if packet.is_visible() || packet.needs_payloads != 0 || !is_tshark_without_printed_fields() {
-        return MAX_ITEMS;
+    if packet.is_visible() {
+        return limits::TREE_ITEMS;
     }
     let length = packet.captured_length;
-    let of_large_message = (length / BYTES_PER_FURTHER_ITEM).clamp(ITEMS_OF_LARGE_MESSAGE, MAX_ITEMS);
+    let of_large_message = limits::TREE_ITEMS.max(length / BYTES_PER_FURTHER_ITEM);
+    if packet.needs_payloads != 0 || !is_tshark_without_printed_fields() {
+        return of_large_message;
+    }
     length.saturating_mul(ITEMS_PER_BYTE).clamp(MIN_ITEMS, of_large_message)
 }
 

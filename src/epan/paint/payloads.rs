@@ -24,7 +24,7 @@ const ITEMS_PER_JSON_VALUE: usize = 8;
 const PATH_BYTES_PER_ITEM: usize = 64;
 /// The items that take as much memory as the parser's tokens for one escape sequence.
 const ITEMS_PER_JSON_ESCAPE: usize = 3;
-/// The part of [`MAX_ITEMS`](super::painter::MAX_ITEMS) that JSON may take, in all messages of a frame together.
+/// The part of [`TREE_ITEMS`](kraft_protocol::util::limits::TREE_ITEMS) that JSON may take, in all messages of a frame together.
 const MAX_JSON_ITEMS: u32 = 400_000;
 
 /// The part of a record that a payload is.

@@ -7,6 +7,7 @@ use kraft_protocol::decode::records::{DELTAS, OFFSET_DELTA, RECORD, RECORD_BATCH
 use kraft_protocol::schema::messages::{FRAME, TAGS};
 use kraft_protocol::schema::{FieldStyle, FieldType, FilterId, FilterValue};
 use kraft_protocol::summary;
+use kraft_protocol::util::limits;
 use kraft_protocol::views::View;
 
 use super::content::starts_expanded;
@@ -15,10 +16,6 @@ use super::payloads::{PayloadRole, needs_schema_ids};
 use super::values;
 use crate::epan::proto_tree::Item;
 use crate::epan::registry::keep_worst;
-
-/// Wireshark gives up on a packet with a million items (preference `gui.max_tree_items`). From this number of items on,
-/// nodes are shown without their content, so that there is a line for each record of a large cluster.
-const COLLAPSE_THRESHOLD: u32 = 400_000;
 
 impl<'p> Painter<'p> {
     /// Adds the items for the fields and faults on the tape.
@@ -49,6 +46,9 @@ impl<'p> Painter<'p> {
         for (index, child) in children.enumerate() {
             if self.is_full() {
                 return;
+            }
+            if self.item_count >= limits::TREE_DETAILS && !self.packet.is_visible() {
+                self.packet.reset_item_count();
             }
             match child {
                 TapeNode::Field(node) if !self.needs_all_nodes && !self.may_be_referenced(&node) => {}
@@ -138,7 +138,7 @@ impl<'p> Painter<'p> {
                 item.subtree(FilterId::of(node.id))
             };
             self.finish_item(node, item);
-            if self.needs_all_nodes && self.item_count >= COLLAPSE_THRESHOLD && may_collapse(node) {
+            if self.needs_all_nodes && self.item_count >= limits::TREE_DETAILS && may_collapse(node) {
                 self.has_omitted_items = true;
                 return item.append_label(|out| out.push_str(" (details not shown: the tree is too large)"));
             }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use kraft_analysis::{Analysis, Dissection, Pdu, write_info};
 use kraft_export::DecodedMessage;
-use kraft_protocol::bytes::{BASE_EVENT_LIMIT, BASE_MESSAGE_LENGTH, StopReason, Tape, TapeEvent, WorkBudget};
+use kraft_protocol::bytes::{BASE_EVENT_LIMIT, StopReason, Tape, TapeEvent, WorkBudget};
 use kraft_protocol::schema::messages::{BATCHES, MESSAGE_SETS, PRODUCE_REQUEST};
 
 use crate::tiling::assert_contiguous;
@@ -41,7 +41,6 @@ pub fn check_tape(pdu: &Pdu, tape: &Tape) {
     let faults = tape.faults().count();
     // Records and the other fields have separate limits.
     let in_records = WorkBudget::of_message(captured as usize).values;
-    let in_records = in_records.min(BASE_MESSAGE_LENGTH.max(captured as usize));
     let max_events = in_records + BASE_EVENT_LIMIT.max(captured as usize) + EVENTS_OVER_LIMIT;
     assert!(
         faults <= MAX_FAULTS && events.len() <= max_events,

@@ -13,7 +13,6 @@ BROKER = Endpoint(IPv4Address("10.0.0.1"), 9092)
 CLIENT_NETWORK = IPv4Address("10.0.1.0")
 # Segments are this large with segmentation offload.
 SEGMENT_SIZE = 32_000
-MICROSECONDS_BETWEEN_FRAMES = 100
 
 
 @dataclass
@@ -24,21 +23,24 @@ class Side:
 
 
 class Capture:
-    def __init__(self, file: BinaryIO, tls: Tls | None = None) -> None:
+    def __init__(self, file: BinaryIO, tls: Tls | None = None, frame_gap: int = 100) -> None:
+        """The gap between two frames is in microseconds."""
         self.file = file
+        self.frame_gap = frame_gap
         self.tls = tls
         self.now = START * pcap.MICROSECONDS
         self.clients = 0
         pcap.write_header(file)
 
     def write(self, segment: Segment) -> None:
-        self.now += MICROSECONDS_BETWEEN_FRAMES
+        self.now += self.frame_gap
         pcap.write_frame(self.file, pcap.Frame(self.now, segment.encode()))
 
     def connect(self, client_id: bytes) -> "Connection":
         """A new client connects, and asks for the metadata."""
         self.clients += 1
-        connection = Connection(self, client_id, Endpoint(CLIENT_NETWORK + self.clients, 40_000 + self.clients))
+        client = Endpoint(CLIENT_NETWORK + self.clients, 40_000 + self.clients % 20_000)
+        connection = Connection(self, client_id, client)
         connection.open()
         if self.tls:
             connection.start_tls(self.tls)
@@ -70,10 +72,14 @@ class Connection:
             self.send_bytes(self.broker, answer)
             flight = self.client.tls.continue_handshake(answer)
 
-    def call(self, api: wire.Api, request: bytes, response: bytes) -> None:
+    def request(self, api: wire.Api, body: bytes) -> int:
+        """Sends a request, and returns its correlation id."""
         self.correlation_id += 1
-        self.send_message(self.client, wire.request(api, self.correlation_id, self.client_id, request))
-        self.send_message(self.broker, wire.response(self.correlation_id, response))
+        self.send_message(self.client, wire.request(api, self.correlation_id, self.client_id, body))
+        return self.correlation_id
+
+    def call(self, api: wire.Api, request: bytes, response: bytes) -> None:
+        self.send_message(self.broker, wire.response(self.request(api, request), response))
 
     def send_message(self, sender: Side, message: bytes) -> None:
         self.send_bytes(sender, sender.tls.encrypt(message) if sender.tls else message)

@@ -8,8 +8,9 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import BinaryIO
 
-from . import PACKAGE, ROOT, wire
+from . import PACKAGE, ROOT, large, wire
 from .batches import Log
 from .capture import BROKER, Capture
 from .compression import Codec, compress, decompress_zstd
@@ -26,7 +27,7 @@ BATCH_SIZE = 100
 # kafka-dump-log takes the first offset from the name of the file.
 LOG_SEGMENT = "00000000000000000000.log"
 # A load is made again if it is older than one of these modules.
-GENERATORS = "batches capture compression framings loads pcap protobuf_order records repeat tcp tls wire".split()
+GENERATORS = "batches capture compression framings large loads pcap protobuf_order records repeat tcp tls wire".split()
 
 
 @dataclass(frozen=True)
@@ -184,6 +185,23 @@ def compressed(name: str, codec: Codec) -> Writer:
     return write
 
 
+def with_count(write_capture: Callable[[BinaryIO, int], None], count: int) -> Writer:
+    def write(loads: Loads, path: Path) -> None:
+        with path.open("wb") as file:
+            write_capture(file, loads.scaled(count))
+
+    return write
+
+
+# The loads of production size. Each has a twin with a tenth of its count.
+LARGE = {
+    "partitions": (large.partitions, 1_000_000),
+    "groups": (large.groups, 100_000),
+    "transit": (large.in_transit, 1000),
+    "large-fetch": (large.large_fetch, 50_000_000),
+    "load-test": (large.load_test, 2000),
+}
+
 # The loads with JSON values in compressed batches.
 COMPRESSED = {codec.name.lower(): codec for codec in Codec if codec != Codec.NONE}
 
@@ -207,6 +225,8 @@ LOADS: dict[str, Writer] = {
     "tls-dropped": encrypted_with_drops,
     "wide": wide_metadata,
     "huge": huge_fetch,
+    **{name: with_count(write, count) for name, (write, count) in LARGE.items()},
+    **{f"{name}-tenth": with_count(write, count // 10) for name, (write, count) in LARGE.items()},
     # These are not captures.
     "request": bare_request,
     "registry": registry,

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from . import peers
 from .commands import Command, built_in, kraftshark, library, on_load, sharkd, tool, tshark
 from .framings import FRAMINGS
-from .loads import COMPRESSED
+from .loads import COMPRESSED, LARGE
 from .user_project import library_in_tests
 
 
@@ -149,6 +149,22 @@ def batches() -> Iterator[Row]:
         yield Row(load, "extract", EXTRACT, EDITCAP)
 
 
+def production_sizes() -> Iterator[Row]:
+    """Each large load against a tenth of it. The exit status shows that it was read whole."""
+    for load in LARGE:
+        commands = {
+            "--check": kraftshark("--check"),
+            "tshark -z kraft,report": tshark("-q -z kraft,report"),
+        }
+        if load in ["transit", "large-fetch", "load-test"]:
+            commands["records"] = kraftshark("records")
+        if load in ["large-fetch", "load-test"]:
+            commands["messages"] = kraftshark("messages")
+            commands["tshark -Y kraft.value"] = tshark("""-Y 'kraft.value contains "none"'""")
+        for task, command in commands.items():
+            yield Row(load, task, command, {"a tenth": on_load(f"{load}-tenth", command)})
+
+
 def rust_library() -> Iterator[Row]:
     messages = {"messages": kraftshark("messages")}
     for load in ["broker", "json", "wide"]:
@@ -212,6 +228,7 @@ ROWS = [
     *selections(),
     *schemas(),
     *batches(),
+    *production_sizes(),
     *rust_library(),
     *plugin_trees(),
     *plugin_filters(),

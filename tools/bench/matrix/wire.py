@@ -1,4 +1,4 @@
-"""Kafka's messages for one partition, in versions that the built-in dissector of Wireshark 4.0 decodes."""
+"""Kafka's messages for one topic, in versions that the built-in dissector of Wireshark 4.0 decodes."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -60,10 +60,19 @@ NULL_STRING = int16(-1)
 NULL_ARRAY = int32(-1)
 
 
-def in_partition(**fields: bytes) -> bytes:
-    """A list of topics that only has these fields of partition 0."""
-    partition = struct(index=int32(0), **fields)
-    return array([struct(name=string(TOPIC), partitions=array([partition]))])
+@dataclass(frozen=True)
+class Topic:
+    name: bytes
+    partitions: int
+
+    def in_partitions(self, **fields: bytes) -> bytes:
+        """A list of topics that only has this one, with the same fields in each partition."""
+        rest = struct(**fields)
+        partitions = array([int32(index) + rest for index in range(self.partitions)])
+        return array([struct(name=string(self.name), partitions=partitions)])
+
+
+ORDERS = Topic(TOPIC, partitions=1)
 
 
 def request(api: Api, correlation_id: int, client_id: bytes, body: bytes) -> bytes:
@@ -78,26 +87,31 @@ def metadata_request() -> bytes:
     return struct(topics=NULL_ARRAY)
 
 
-def metadata_response(host: str, port: int, topics: Sequence[bytes] = (TOPIC,), partitions: int = 1) -> bytes:
+def metadata_response(
+    host: str, port: int, topics: Sequence[bytes] = (TOPIC,), partitions: int = 1, replicas: int = 1
+) -> bytes:
     node = int32(BROKER_ID)
     broker = struct(id=node, host=string(host.encode()), port=int32(port), rack=NULL_STRING)
-    state = struct(leader=node, replicas=array([node]), isr=array([node]))
+    nodes = array([int32(BROKER_ID + number) for number in range(replicas)])
+    state = struct(leader=node, replicas=nodes, isr=nodes)
     states = array([struct(error=NO_ERROR, index=int32(index), state=state) for index in range(partitions)])
     described = [struct(error=NO_ERROR, name=string(name), is_internal=int8(0), partitions=states) for name in topics]
     return struct(brokers=array([broker]), controller=node, topics=array(described))
 
 
-def produce_request(batch: bytes) -> bytes:
-    topics = in_partition(records=sized(batch))
+def produce_request(batch: bytes, topic: Topic = ORDERS) -> bytes:
+    topics = topic.in_partitions(records=sized(batch))
     return struct(transactional_id=NULL_STRING, acks=int16(-1), timeout_ms=int32(30_000), topics=topics)
 
 
-def produce_response(base_offset: int) -> bytes:
-    topics = in_partition(error=NO_ERROR, base_offset=int64(base_offset), append_time=int64(-1), log_start=int64(0))
+def produce_response(base_offset: int, topic: Topic = ORDERS) -> bytes:
+    topics = topic.in_partitions(
+        error=NO_ERROR, base_offset=int64(base_offset), append_time=int64(-1), log_start=int64(0)
+    )
     return struct(topics=topics, throttle_time_ms=int32(0))
 
 
-def fetch_request(offset: int) -> bytes:
+def fetch_request(offset: int, topic: Topic = ORDERS) -> bytes:
     return struct(
         replica_id=int32(-1),
         max_wait_ms=int32(500),
@@ -106,7 +120,7 @@ def fetch_request(offset: int) -> bytes:
         isolation_level=int8(0),
         session_id=int32(0),
         session_epoch=int32(-1),
-        topics=in_partition(
+        topics=topic.in_partitions(
             leader_epoch=int32(-1), offset=int64(offset), log_start=int64(-1), max_bytes=int32(MAX_FETCH_BYTES)
         ),
         forgotten_topics=array([]),
@@ -116,13 +130,13 @@ def fetch_request(offset: int) -> bytes:
 
 def fetch_offset(request: bytes) -> int:
     """The offset in a Fetch request. It follows the partition and its leader epoch."""
-    partition = in_partition()
+    partition = ORDERS.in_partitions()
     offset: int = unpack_from(">q", request, request.index(partition) + len(partition) + 4)[0]
     return offset
 
 
-def fetch_response(high_watermark: int, batches: bytes) -> bytes:
-    topics = in_partition(
+def fetch_response(high_watermark: int, batches: bytes, topic: Topic = ORDERS) -> bytes:
+    topics = topic.in_partitions(
         error=NO_ERROR,
         high_watermark=int64(high_watermark),
         last_stable_offset=int64(high_watermark),

@@ -4,7 +4,7 @@ use std::io::{self, Read};
 use std::time::Duration;
 
 use kraft_capture::{ReadStep, Reader, report_from};
-use kraft_protocol::util::scale;
+use kraft_protocol::util::limits;
 use kraft_report::{Narrowing, NotReadReason, Report, Verdict};
 use kraft_testing::capture_writer::{CaptureWriter, Connection, End};
 use kraft_testing::encapsulation::{fragments, gre};
@@ -128,7 +128,7 @@ fn closed_connections_are_evicted_silently() {
 #[test]
 #[ignore = "slow"]
 fn idle_connections_beyond_the_limit_still_count_as_open_and_spare_a_pending_request() {
-    const CONNECTIONS: u32 = scale::PARTICIPANTS as u32 + 40_000;
+    const CONNECTIONS: u32 = limits::CONNECTIONS as u32 + 40_000;
     let (report, _) = measure_rounds(CONNECTIONS, |capture, number| {
         let server_port = if number == 0 {
             9092
@@ -326,4 +326,27 @@ fn more_groups_than_a_table_shows_are_judged_and_can_be_selected() {
         }
         assert!(report.rows_omitted.is_empty(), "{:?}", report.rows_omitted);
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_selection_finds_a_client_that_has_left_long_ago() {
+    let mut capture = CaptureWriter::new();
+    for number in 0..2 * limits::DEPARTED as u32 {
+        let name = format!("job-{number}");
+        crowds::run_job(&mut capture, number as _, &name, &[crowds::produce("t", 1, 0)]);
+        capture.wait(Duration::from_secs(1));
+    }
+    let capture = capture.finish();
+    let reader = || Reader::new().stream("", &capture[..]);
+    let has_first = |report: Report| report.tables["producers"].iter().any(|row| row["client"] == "job-0");
+    assert!(!has_first(reader().report().expect("it is a capture")));
+
+    let narrowing = Narrowing {
+        clients: vec!["job-0".to_owned()],
+        ..Narrowing::default()
+    };
+    assert!(has_first(
+        reader().narrowed_report(&narrowing).expect("it is a capture")
+    ));
 }

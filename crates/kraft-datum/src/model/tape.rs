@@ -1,10 +1,12 @@
 //! The tape of a datum: a flat list of its values, in depth-first order.
 
+use kraft_protocol::util::limits;
+
 use super::types::DatumTypeId;
 use kraft_protocol::bytes::ByteRange;
 
 /// The maximum number of records, arrays and maps around a value. Many parsers of JSON accept 128 levels.
-pub(crate) const MAX_DEPTH: u8 = 100;
+pub(crate) const MAX_DEPTH: u8 = limits::DATUM_DEPTH;
 
 /// All attempts to read one datum with one schema may together read this many times [`max_values`].
 pub(crate) const MAX_EFFORT: usize = 16;

@@ -6,13 +6,10 @@ use std::path::Path;
 
 use walkdir::{DirEntry, WalkDir};
 
+use kraft_protocol::util::limits;
+
 use super::index::Sources;
 use crate::problem::SchemaFormat;
-
-/// The maximum size of a file in bytes. A registry with 100,000 versions of schemas has a response of about 300 MB.
-const MAX_FILE_SIZE: u64 = 1 << 30;
-/// The maximum number of files and folders that are looked at, in case the folder is a home directory.
-const MAX_ENTRIES: usize = 500_000;
 
 /// Reads the schemas at a path. The error is a clause that says why there are none.
 pub(crate) fn read_schemas(path: &Path) -> Result<Sources, String> {
@@ -44,8 +41,11 @@ fn add_folder(folder: &Path, sources: &mut Sources) {
             .replace('\\', "/")
     };
     for (count, entry) in walk.into_iter().filter_entry(is_visible).enumerate() {
-        if count == MAX_ENTRIES {
-            return sources.note_unread(format!("Only the first {MAX_ENTRIES} files of the folder were read"));
+        if count == limits::SCHEMA_FOLDER_ENTRIES {
+            return sources.note_unread(format!(
+                "Only the first {} files of the folder were read",
+                limits::SCHEMA_FOLDER_ENTRIES
+            ));
         }
         match entry {
             Ok(entry) => add_entry(&relative(entry.path()), &entry, sources),
@@ -75,15 +75,15 @@ fn add_entry(path: &str, entry: &DirEntry, sources: &mut Sources) {
 }
 
 fn read_text(path: &Path) -> io::Result<String> {
-    let too_large = || io::Error::other(format!("larger than {} GiB", MAX_FILE_SIZE >> 30));
+    let too_large = || io::Error::other(format!("larger than {} GiB", limits::SCHEMA_FILE_BYTES >> 30));
     let file = File::open(path)?;
     let size = file.metadata()?.len();
-    if size > MAX_FILE_SIZE {
+    if size > limits::SCHEMA_FILE_BYTES {
         return Err(too_large());
     }
     // A pipe has no size.
     let mut bytes = Vec::with_capacity(size as usize);
-    if file.take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_SIZE {
+    if file.take(limits::SCHEMA_FILE_BYTES + 1).read_to_end(&mut bytes)? as u64 > limits::SCHEMA_FILE_BYTES {
         return Err(too_large());
     }
     Ok(encoding_rs::UTF_8.decode(&bytes).0.into_owned())

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use foldhash::HashSet;
 use kraft_net::CaptureClock;
-use kraft_protocol::util::{Cache, FindingId, NameTable, PduId, TimeDelta, scale};
+use kraft_protocol::util::{Cache, FindingId, NameTable, PduId, TimeDelta, limits};
 use kraft_state::thresholds::{MIN_OUTAGE_TIME, STALE, WINDOW};
 use smallvec::SmallVec;
 
@@ -36,11 +36,11 @@ use crate::vocabulary::period::Period;
 use crate::vocabulary::rule::Rule;
 
 /// The maximum number of components that are remembered as working.
-const MAX_WORKING: usize = 2 * scale::PARTITIONS;
+const MAX_WORKING: usize = 2 * limits::PARTITIONS;
 /// The maximum number of episodes. Past episodes with the same key are merged, and each separately stored period counts
 /// as a further episode. With its finding, each takes about 4 kB while a report is made. This leaves room for a restart
 /// in which 10,000 partitions change their leader.
-pub(crate) const MAX_EPISODES: usize = 10_400;
+pub(crate) const MAX_EPISODES: usize = limits::EPISODES;
 
 /// The numbers of evicted episodes or findings.
 #[derive(Clone, Copy, Debug, Default)]

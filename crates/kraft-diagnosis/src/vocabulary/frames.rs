@@ -2,11 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-use kraft_protocol::util::FrameRef;
+use kraft_protocol::util::{FrameRef, limits};
 use smallvec::SmallVec;
-
-/// The maximum number of frames in a set. A filter with that many still fits on a command line.
-const MAX_FRAMES: usize = 1000;
 
 /// The frames in which something has occurred. Several occurrences in one frame count once.
 #[derive(Clone, Debug, Default)]
@@ -42,7 +39,7 @@ impl FrameSet {
         let Err(index) = self.numbers.binary_search(&at.frame) else {
             return;
         };
-        if self.numbers.len() == MAX_FRAMES {
+        if self.numbers.len() == limits::FILTER_FRAMES {
             *self = FrameSet::unknown();
             return;
         }
@@ -67,7 +64,7 @@ impl FrameSet {
             self.numbers.sort();
             self.numbers.dedup();
         }
-        if self.numbers.len() > MAX_FRAMES {
+        if self.numbers.len() > limits::FILTER_FRAMES {
             *self = FrameSet::unknown();
         }
     }

@@ -21,7 +21,7 @@ use kraft_protocol::schema::messages::{
     OFFSET_FOR_LEADER_EPOCH_REQUEST, PRODUCE_REQUEST, PUSH_TELEMETRY_REQUEST, SASL_AUTHENTICATE_REQUEST,
     SASL_HANDSHAKE_REQUEST, SHARE_ACKNOWLEDGE_REQUEST,
 };
-use kraft_protocol::util::{Direction, Name, NameKind, PduId};
+use kraft_protocol::util::{Direction, Name, NameKind, PduId, limits};
 use kraft_protocol::views::{Body, BrokerRegistrationRequest, OffsetFetchRequest, View};
 use kraft_report::not_read::{describe_once, describe_oversized_messages, describe_undecoded};
 use kraft_report::{ClientFilter, NotRead, NotReadReason};
@@ -36,9 +36,6 @@ use self::behavior::{Behavior, ProgramBehaviors, client_name, name_of_topic};
 use self::settings::SettingSource;
 use self::shapes::{BatchShape, ShapeCounts};
 use self::start_offsets::{ConsumerStart, StartTracker};
-
-/// The maximum number of behaviors of all programs together.
-const MAX_BEHAVIORS: usize = 200_000;
 
 /// The APIs that one run of a program uses and the next does not.
 const TIMING_DEPENDENT_APIS: [i16; 9] = [
@@ -137,7 +134,7 @@ pub struct BaselineBuilder {
     /// Where each group starts. Timing decides which member shows that, so it is listed for all of them. The number of
     /// group names is bounded.
     group_starts: HashMap<Name, HashSet<ConsumerStart>>,
-    /// Whether there are more than [`MAX_BEHAVIORS`], or more names than can be kept.
+    /// Whether there are more than [`limits::BEHAVIORS`], or more names than can be kept.
     is_overflowing: bool,
     cursor: RecordCursor,
     /// The number of requests that are cut or malformed, and the frame of the first one.
@@ -302,7 +299,7 @@ impl BaselineBuilder {
     /// Adds a behavior together with the produced records that show it.
     fn add_records(&mut self, program: Program, behavior: Behavior, counts: ShapeCounts) {
         let key = (program, behavior);
-        if self.behaviors.len() < MAX_BEHAVIORS || self.behaviors.contains_key(&key) {
+        if self.behaviors.len() < limits::BEHAVIORS || self.behaviors.contains_key(&key) {
             self.behaviors.entry(key).or_default().add(counts);
         } else {
             self.is_overflowing = true;

@@ -3,13 +3,13 @@
 //! No request has that setting, and ListOffsets alone does not show it: Sarama and kafka-go always look up both ends of a
 //! partition, and applications look up the end to measure their lag. So the first fetch offset decides.
 
-use kraft_protocol::util::{BoundedMap, Name, NameTable, PduId};
+use kraft_protocol::util::{BoundedMap, Name, NameTable, PduId, limits};
 use kraft_protocol::views::{ListOffsetsRequest, ListOffsetsResponse};
 use kraft_state::facts::offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, list_offsets_partitions, listed_offsets};
 use kraft_state::facts::{ClientKey, TopicPartition};
 
 /// The maximum number of partitions of all clients together.
-const MAX_PARTITIONS: usize = 500_000;
+const MAX_PARTITIONS: usize = limits::PARTITIONS;
 
 /// The offset at which a consumer starts, unless that is a committed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

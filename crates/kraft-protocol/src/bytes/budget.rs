@@ -4,11 +4,8 @@
 //! which all its partitions and batches share. Nothing else determines it: a message decodes the same in every pass, and
 //! a compression bomb costs other messages nothing.
 
-/// The number of bytes that may be decompressed per byte of a message. This exceeds the highest ratio of lz4 (255).
-const BYTES_PER_BYTE: usize = 256;
-/// The number of values that may be decoded per byte of a message. A record counts as 12 and a header as 4, so log
-/// lines that compress 50:1 need about 5, and 20 if they consist of small headers.
-const VALUES_PER_BYTE: usize = 24;
+use crate::util::limits;
+
 /// A message may have one gzip member, zstd frame or zstd block for every this many bytes. The smallest batches have 80
 /// bytes and three parts.
 const BYTES_PER_PART: usize = 16;
@@ -28,9 +25,9 @@ impl WorkBudget {
     /// The budget for a message of `length` bytes.
     pub const fn of_message(length: usize) -> WorkBudget {
         WorkBudget {
-            bytes: length.saturating_mul(BYTES_PER_BYTE),
+            bytes: length.saturating_mul(limits::COMPRESSION_RATIO),
             parts: length / BYTES_PER_PART,
-            values: length.saturating_mul(VALUES_PER_BYTE),
+            values: length.saturating_mul(limits::VALUES_PER_BYTE),
         }
     }
 }

@@ -21,7 +21,7 @@ pub use fault::{BatchDefect, BatchPart, FAULT_EXPERT_INFOS, Fault, RecordMismatc
 pub use node::{FieldNode, TapeNode, TapeNodes};
 pub use reader::ByteReader;
 pub use struct_view::{BytesField, FieldIndex, FoundValue, StructView};
-pub use tape::{BASE_EVENT_LIMIT, BASE_MESSAGE_LENGTH, DecodeStop, IncompleteValue, MAX_EVENT_LIMIT, Tape};
+pub use tape::{BASE_EVENT_LIMIT, DecodeStop, IncompleteValue, MAX_EVENT_LIMIT, Tape};
 
 pub(crate) use reader::{HasReader, zigzag_decode};
 pub(crate) use struct_view::ArrayElements;

@@ -341,6 +341,9 @@ impl MessageDecoder<'_, '_, '_> {
     /// Decodes the next `len` bytes as record batches. Returns false, and reads nothing, if the records are not needed.
     fn try_decode_batches(&mut self, id: FieldId, at: u32, prefix: u8, len: u32) -> bool {
         let wanted = (self.context.records_wanted)();
+        if wanted == RecordsWanted::All && !self.is_metadata_log {
+            self.tape.make_room_for_all_records();
+        }
         let mut coordinator_topic = None;
         if wanted.includes_coordinators() && !self.is_metadata_log {
             coordinator_topic = self.coordinator_topic(len);

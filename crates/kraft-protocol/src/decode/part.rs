@@ -42,6 +42,7 @@ pub fn decode_lone_batches(reader: ByteReader, is_metadata_log: &mut bool, tape:
     };
     let coordinator_topic = recognize_topic(bytes, &mut coordinator);
 
+    tape.make_room_for_all_records();
     let mut decoder = BatchDecoder::new(reader, tape, RecordsWanted::All, *is_metadata_log, decode_with_context);
     decoder.coordinator_topic = coordinator_topic;
     decoder.decode_batches();

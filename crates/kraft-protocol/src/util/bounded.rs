@@ -2,32 +2,37 @@
 
 use std::hash::Hash;
 
-use foldhash::fast::RandomState;
-use hashlink::LinkedHashMap;
 use hashlink::linked_hash_map::RawEntryMut;
 
-/// A map with at most `CAPACITY` entries. When it is full, inserting a new key evicts the least recently modified
-/// entry. The owner of the map must report its evictions, or else declare it as a `Cache`.
+use super::eviction::{Entries, EvictionPolicy, KeepSettled, Oldest, Overflow};
+
+/// A map with at most `CAPACITY` entries. When it is full, inserting a new key evicts another one: by default, the least
+/// recently modified. The owner of the map must report its evictions, or else declare it as a `Cache`.
 #[derive(Clone, Debug)]
-pub struct BoundedMap<K: Eq + Hash, V, const CAPACITY: usize> {
-    entries: LinkedHashMap<K, V, RandomState>,
+pub struct BoundedMap<K: Eq + Hash, V, const CAPACITY: usize, P = Oldest> {
+    entries: Entries<K, V>,
     evictions: u64,
+    policy: P,
 }
+
+/// A [`BoundedMap`] for keys that may come in the same order again and again, like the partitions in Metadata responses.
+pub type StableMap<K, V, const CAPACITY: usize> = BoundedMap<K, V, CAPACITY, KeepSettled<K>>;
 
 /// A [`BoundedMap`] whose evictions are not reported, because they hide no problem: only recent entries matter, later
 /// traffic restores them, or the code that reads the map allows for their loss.
 pub type Cache<K, V, const CAPACITY: usize> = BoundedMap<K, V, CAPACITY>;
 
-impl<K: Eq + Hash, V, const CAPACITY: usize> Default for BoundedMap<K, V, CAPACITY> {
+impl<K: Eq + Hash, V, const CAPACITY: usize, P: Default> Default for BoundedMap<K, V, CAPACITY, P> {
     fn default() -> Self {
         BoundedMap {
-            entries: LinkedHashMap::default(),
+            entries: Entries::default(),
             evictions: 0,
+            policy: P::default(),
         }
     }
 }
 
-impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
+impl<K: Copy + Eq + Hash, V, const CAPACITY: usize, P: EvictionPolicy<K, V>> BoundedMap<K, V, CAPACITY, P> {
     /// Returns the value of `key`. Reading does not protect an entry from eviction.
     pub fn get(&self, key: &K) -> Option<&V> {
         self.entries.get(key)
@@ -78,13 +83,13 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
         self.entries.len() < CAPACITY || self.entries.contains_key(key)
     }
 
-    /// Evicts and returns the least recently modified entry if inserting `key` would exceed the capacity.
+    /// Evicts and returns an entry if inserting `key` would exceed the capacity.
     fn evict_if_full(&mut self, key: &K) -> Option<(K, V)> {
         if self.has_room_for(key) {
             return None;
         }
         self.evictions += 1;
-        self.entries.pop_front()
+        self.policy.evict(&mut self.entries, key)
     }
 
     /// Removes `key` and returns its value. A removal does not count as an eviction.
@@ -145,6 +150,11 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
     /// The number of entries that have been evicted so far.
     pub fn evictions(&self) -> u64 {
         self.evictions
+    }
+
+    /// The evictions, with the limit that has caused them.
+    pub fn overflow(&self) -> Overflow {
+        Overflow::new(self.evictions, CAPACITY)
     }
 }
 

@@ -2,18 +2,20 @@
 
 mod bounded;
 mod cursor;
+mod eviction;
+pub mod limits;
 mod name;
 mod numbered;
 mod pdu;
 mod ranges;
-pub mod scale;
 mod series;
 mod sort;
 pub mod text;
 mod time;
 
-pub use bounded::{BoundedMap, Cache};
+pub use bounded::{BoundedMap, Cache, StableMap};
 pub use cursor::SearchCursor;
+pub use eviction::{EvictionPolicy, Health, KeepSettled, Oldest, Overflow};
 pub use name::handle::{Endpoint, Name, NameKind};
 pub use name::namespace::NameOrigin;
 pub use name::topic_list::TopicList;

@@ -14,6 +14,7 @@ use std::io;
 use std::path::Path;
 
 use foldhash::HashMap;
+use kraft_protocol::util::limits::PAGE_BYTES;
 use kraft_state::Frontend;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
@@ -27,8 +28,6 @@ use super::text::lines::{pluralize, with_full_stop};
 use super::text::report::MASKED;
 use super::{Report, Verdict};
 
-/// The maximum size of a page in bytes. Ticket systems and mail servers accept that much.
-const MAX_PAGE_BYTES: usize = 1_900_000;
 /// Keeps the browser from running or loading anything, even if a name should get past the templates. `data:` is for the
 /// empty icon, without which the browser would request one.
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:";
@@ -53,7 +52,7 @@ impl Report {
         loop {
             let page = page(self, source.as_deref(), limits)?.into_string();
             match limits.halved() {
-                Some(smaller) if page.len() > MAX_PAGE_BYTES => limits = smaller,
+                Some(smaller) if page.len() > PAGE_BYTES => limits = smaller,
                 _ => return writeln!(out, "{page}"),
             }
         }

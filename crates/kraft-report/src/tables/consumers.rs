@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kraft_diagnosis::Status;
-use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, TimeDelta, Timestamp, scale};
+use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, TimeDelta, Timestamp, limits};
 use kraft_state::facts::{ClientKey, FetchConfig, TopicPartition};
 use kraft_state::{ReaderAccount, ReaderId, State, is_fetch_api};
 
@@ -24,9 +24,9 @@ use crate::section::{CLIENT, InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The maximum number of connections whose fetches are counted.
-const MAX_CONNECTIONS: usize = scale::PARTICIPANTS;
+const MAX_CONNECTIONS: usize = limits::CONNECTIONS;
 /// The maximum number of topics of all those connections together.
-const MAX_NAMED_TOPICS: usize = scale::PARTITIONS;
+const MAX_NAMED_TOPICS: usize = limits::PARTITIONS;
 
 // The keys that are read back from a report.
 const RECEIVED: &str = "received";

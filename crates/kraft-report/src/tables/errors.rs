@@ -8,7 +8,7 @@ use kraft_protocol::schema;
 use kraft_protocol::schema::error_codes::ErrorCode;
 use kraft_protocol::schema::messages::ENVELOPE_REQUEST;
 use kraft_protocol::summary::METADATA_TOPIC;
-use kraft_protocol::util::{Endpoint, Name, NameKind};
+use kraft_protocol::util::{Endpoint, Name, NameKind, limits};
 use kraft_state::facts::{ClientKey, CountedError, TopicPartition};
 use kraft_state::{NodeId, State};
 
@@ -22,9 +22,6 @@ use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
 use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
-
-/// The maximum number of rows. One response can have an error for each of thousands of topics.
-const MAX_ERROR_ROWS: usize = 2000;
 
 // The keys that are read back from a report.
 const ERROR: &str = "error";
@@ -84,7 +81,7 @@ impl Row for ErrorRow {
     const NAME: &'static str = "errors";
     const TITLE: &'static str = "Errors";
     const OVERVIEW: InOverview = InOverview::SHORT.without(is_first_epoch_error);
-    const MAX_SHOWN: usize = MAX_ERROR_ROWS;
+    const MAX_SHOWN: usize = limits::ERROR_ROWS;
     const COLUMNS: &'static [Column<ErrorRow>] = &[
         client(Main(1)),
         status(Main(2)),

@@ -3,7 +3,7 @@
 
 use foldhash::{HashMap, HashSet};
 use kraft_diagnosis::Component;
-use kraft_protocol::util::{Direction, Endpoint, OrderBy, TimeDelta, Timestamp};
+use kraft_protocol::util::{Direction, Endpoint, OrderBy, TimeDelta, Timestamp, limits};
 use kraft_state::State;
 
 use super::counters::Durations;
@@ -16,9 +16,6 @@ use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_serv
 use crate::section::Shown::{IfRoom, JsonOnly, Main};
 use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
-
-/// The maximum number of rows.
-const MAX_SERVERS: usize = 2000;
 
 /// The counters of one address.
 #[derive(Clone, Copy, Debug)]
@@ -39,7 +36,7 @@ impl Row for ServerRow {
     const TITLE: &'static str = "Servers";
     const SUBMENU: Option<Submenu> = Some(Submenu::Cluster);
     const OVERVIEW: InOverview = InOverview::SHORT.about_cluster();
-    const MAX_SHOWN: usize = MAX_SERVERS;
+    const MAX_SHOWN: usize = limits::SERVER_ROWS;
     const COLUMNS: &'static [Column<ServerRow>] = &[
         named("address", "Address", Main(1), |row, _| Some(row.address.into())),
         status(Main(2)),

@@ -2,7 +2,7 @@
 
 use foldhash::HashSet;
 use kraft_protocol::util::text::rfc4122;
-use kraft_protocol::util::{Cache, Name, NameKind, RedactableText, TextSink, Timestamp, scale};
+use kraft_protocol::util::{Cache, Name, NameKind, RedactableText, TextSink, Timestamp, limits};
 use kraft_state::State;
 use kraft_state::facts::{ClientKey, ProducedRecords, TopicLayout, TopicUse};
 use kraft_state::thresholds::METADATA_AGE;
@@ -21,7 +21,7 @@ use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 /// The maximum number of producers and consumers that all topics together list.
-const MAX_LISTED_CLIENTS: usize = scale::PARTITIONS;
+const MAX_LISTED_CLIENTS: usize = limits::PARTITIONS;
 /// The maximum number of batches that wait for a consumer. Many are never consumed during the capture.
 const MAX_UNCONSUMED_BATCHES: usize = 100_000;
 

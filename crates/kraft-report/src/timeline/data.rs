@@ -1,9 +1,9 @@
 //! The timeline as data, which is also its form in JSON.
 
-use kraft_protocol::util::{RedactableText, Timestamp};
+use kraft_protocol::util::{RedactableText, Timestamp, limits};
 
 /// The maximum number of lanes in a report.
-pub(crate) const MAX_LANES: usize = 200;
+pub(crate) const MAX_LANES: usize = limits::LANES;
 
 /// States and metrics over the duration of a capture.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]

@@ -481,7 +481,7 @@ fn the_report_says_how_many_changes_are_missing() {
             .timeline
             .changes
             .record(PduId(node as u32), Change::FetchStarted { node, offset: 0 });
-        if analysis.state().timeline.changes.evicted() == 3 {
+        if analysis.state().timeline.changes.evicted().count == 3 {
             break;
         }
     }

@@ -1,6 +1,6 @@
 //! How much of the state was evicted, and which PDUs must not be.
 
-use kraft_protocol::util::PduId;
+use kraft_protocol::util::{Overflow, PduId};
 
 use crate::model::cluster::broker::Broker;
 use crate::state::State;
@@ -8,21 +8,21 @@ use crate::state::State;
 impl State {
     /// The number of evicted entries of each kind, with the name of the kind in the report.
     /// [`Coverage`](crate::Coverage) counts the evictions that lose messages.
-    pub fn evictions(&self) -> [(&'static str, u64); 8] {
-        let fetch_offsets: u64 = self
+    pub fn evictions(&self) -> [(&'static str, Overflow); 8] {
+        let fetch_offsets: Overflow = self
             .connections()
-            .map(|connection| connection.fetch.offsets.evictions())
+            .map(|connection| connection.fetch.offsets.overflow())
             .sum();
         [
-            ("names", self.names.evictions()),
+            ("names", self.names.overflow()),
             ("servers", self.endpoints.evicted()),
             (
                 "clients",
                 self.clients.evicted()
-                    + self.latency.breakdowns.evictions()
-                    + self.latency.encrypted.evictions()
-                    + self.latency.patterns.evictions()
-                    + self.latency.windows.periods.evictions(),
+                    + self.latency.breakdowns.overflow()
+                    + self.latency.encrypted.overflow()
+                    + self.latency.patterns.overflow()
+                    + self.latency.windows.periods.overflow(),
             ),
             ("groups or their members", self.groups.evicted()),
             ("topics or partitions", self.partitions.evicted() + fetch_offsets),

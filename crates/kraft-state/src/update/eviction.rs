@@ -1,15 +1,12 @@
 //! Evicts the data that only later passes need, so that a capture of any size can be read in one pass.
 
 use foldhash::HashSet;
-use kraft_protocol::util::{ConnectionId, PduId};
+use kraft_protocol::util::{ConnectionId, PduId, limits};
 
 use crate::model::latency::Timings;
 use crate::model::partition::lags::FetchLags;
 use crate::state::State;
 
-/// The budget of in-flight requests that all connections share. In a capture without responses, every request stays in
-/// flight.
-const MAX_IN_FLIGHT: usize = 50_000;
 /// The number of in-flight requests that a connection may keep regardless of the budget. Most clients have up to five.
 const MIN_IN_FLIGHT_PER_CONNECTION: usize = 8;
 
@@ -41,10 +38,10 @@ impl State {
             }
         }
 
-        if busy_requests <= MAX_IN_FLIGHT {
+        if busy_requests <= limits::REQUESTS_IN_FLIGHT {
             return usize::MAX;
         }
-        MIN_IN_FLIGHT_PER_CONNECTION.max(MAX_IN_FLIGHT / 2 / busy_connections)
+        MIN_IN_FLIGHT_PER_CONNECTION.max(limits::REQUESTS_IN_FLIGHT / 2 / busy_connections)
     }
 
     /// Evicts all PDUs except `needed`, and all data that is only shown next to a PDU.

@@ -1,6 +1,6 @@
 //! Tests `kraft_state::eviction`.
 
-use kraft_protocol::util::NameKind;
+use kraft_protocol::util::{NameKind, Overflow, limits};
 use kraft_state::State;
 use kraft_testing::findings::{all_findings, assert_no_failures, finding_texts};
 use kraft_testing::scenario::Scenario;
@@ -24,7 +24,13 @@ fn idle_brokers_are_evicted_for_new_ones() {
     send_registration(&mut scenario, &registration(last + 1));
     assert_eq!(finding_texts(&scenario, "retry").len(), 1);
     assert!(scenario.analysis.state().broker(cluster, 2).is_none());
-    assert!(scenario.analysis.state().evictions().contains(&("brokers or nodes", 2)));
+    assert!(
+        scenario
+            .analysis
+            .state()
+            .evictions()
+            .contains(&("brokers or nodes", Overflow::new(2, limits::BROKERS)))
+    );
 }
 
 #[test]

@@ -25,6 +25,7 @@ use self::snappy::decompress_snappy;
 use self::zstd::decompress_zstd;
 pub(crate) use self::zstd::{SKIPPABLE_MAGIC, zstd_header_len};
 use crate::bytes::WorkBudget;
+use crate::util::limits;
 
 /// A compression codec. The attributes of a batch contain its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -63,7 +64,7 @@ impl Codec {
 }
 
 /// The maximum size of a decompressed batch in bytes: 16 times Kafka's default for `message.max.bytes`.
-pub(crate) const MAX_BATCH_SIZE: usize = 16 << 20;
+pub(crate) const MAX_BATCH_SIZE: usize = limits::INSPECTED_BATCH_BYTES;
 
 /// The maximum decompressed size of `input_len` bytes, for records that the analysis reads even if they are not
 /// displayed. This limit is stricter than `MAX_BATCH_SIZE`.

@@ -120,11 +120,13 @@ impl BatchDecoder<'_, '_> {
     /// The maximum size of the buffer for `input_len` compressed bytes.
     fn max_decompressed_size(&self, input_len: usize) -> usize {
         // Kafka never compresses the metadata log, and each of its records adds to the state.
-        let per_batch = if self.is_metadata_log {
-            max_size_for_analysis(input_len)
+        if self.is_metadata_log {
+            max_size_for_analysis(input_len).min(self.tape.room_for_buffer())
+        } else if self.wanted == RecordsWanted::All {
+            self.tape.room_for_buffer()
         } else {
-            MAX_BATCH_SIZE
-        };
-        per_batch.min(self.tape.room_for_buffer())
+            // The buffer is dropped after its batch, and Wireshark gets no copy, unless the batch has a fault.
+            MAX_BATCH_SIZE.min(2 * self.tape.room_for_buffer())
+        }
     }
 }

@@ -6,6 +6,7 @@ use super::layout::{ATTRIBUTES_AT, CODEC_BITS, LOG_APPEND_TIME_BIT, MAGIC_AT, RE
 use super::offsets::RecordOffsets;
 use crate::bytes::WorkBudget;
 use crate::decode::compression::{Codec, DecompressOutcome, decompress};
+use crate::util::limits;
 
 /// The position of the attributes in a message of magic 0 or 1.
 const LEGACY_ATTRIBUTES_AT: usize = MAGIC_AT + 1;
@@ -70,7 +71,7 @@ pub struct RecordCursor {
 
 impl RecordCursor {
     /// The maximum size of a decompressed batch in bytes, whatever the budget.
-    pub const MAX_BATCH_SIZE: usize = 256 << 20;
+    pub const MAX_BATCH_SIZE: usize = limits::SHOWN_RECORD_BYTES;
 
     /// The number of decompressed bytes of the current batch that were read so far.
     pub const fn position(&self) -> usize {

@@ -2,6 +2,8 @@
 
 use std::num::NonZeroU32;
 
+use crate::util::limits;
+
 /// The kind of thing that a [`Name`] refers to. Masking treats each kind separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum NameKind {
@@ -46,7 +48,7 @@ impl NameKind {
 }
 
 /// The maximum number of names of one kind. The limit is per kind, so that many topics cannot crowd out client ids.
-pub(super) const MAX_NAMES: usize = 500_000;
+pub(super) const MAX_NAMES: usize = limits::NAMES;
 
 /// A handle to a name in a [`NameTable`](super::NameTable). The top byte is the kind, and the rest is its number within
 /// that kind, plus 1.

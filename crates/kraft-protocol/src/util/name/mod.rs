@@ -18,6 +18,7 @@ use self::topic_list::TopicList;
 use super::bounded::BoundedMap;
 use super::pdu::PduId;
 use super::text::{kafka_uuid, truncate_utf8, write_text};
+use crate::util::Overflow;
 
 /// The maximum total size of the names of one kind, in bytes. Only names of more than 100 bytes can reach it.
 const MAX_BYTES: usize = MAX_NAMES * 100;
@@ -295,9 +296,9 @@ impl NameTable {
     }
 
     /// How often a name did not fit or a topic id was evicted.
-    pub fn evictions(&self) -> u64 {
+    pub fn overflow(&self) -> Overflow {
         let overflows: u64 = self.interners.borrow().iter().map(|interner| interner.overflows).sum();
-        overflows + self.topics.evictions()
+        Overflow::new(overflows, MAX_NAMES) + self.topics.overflow()
     }
 
     /// Writes a name for display: escaped, and shortened if it is very long. For the placeholder of a topic id, writes
@@ -473,7 +474,7 @@ mod tests {
         let names = NameTable::default();
         let stored = (0..MAX_NAMES + 2).filter(|i| names.intern(NameKind::Topic, &i.to_be_bytes()).is_known());
         assert_eq!(stored.count(), MAX_NAMES);
-        assert_eq!(names.evictions(), 2);
+        assert_eq!(names.overflow().count, 2);
 
         let client = names.intern(NameKind::Client, b"shop");
         assert_eq!(client.kind(), NameKind::Client);

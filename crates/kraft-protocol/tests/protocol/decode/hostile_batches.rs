@@ -7,7 +7,7 @@ use kraft_protocol::bytes::{BatchDefect, Fault, FieldId, Severity, Tape, TapeEve
 use kraft_protocol::decode::records::RECORD_BATCH;
 use kraft_protocol::decode::{Codec, DecompressOutcome, decompress};
 use kraft_protocol::schema::messages::{FETCH_SNAPSHOT_REQUEST, MESSAGE_SETS};
-use kraft_protocol::util::Direction;
+use kraft_protocol::util::{Direction, limits};
 use kraft_testing::batches::{batch, batch_with_payload, feature_level, fence, record};
 use kraft_testing::bombs::{self, FRAMINGS, Framing};
 use kraft_testing::corpus::captures;
@@ -57,12 +57,13 @@ fn a_batch_decompresses_up_to_the_size_limit() {
 
 #[test]
 #[ignore = "slow"]
-fn the_batches_of_a_message_share_256_times_its_size() {
-    let bomb = batch_with_payload(0, 1, 1, &bombs::gzip(&vec![0; 100_000], flate2::Compression::best()));
+fn the_batches_of_a_message_share_one_budget() {
+    let bomb = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(1 << 20));
     for count in [1, 2, 30] {
         let message = batches::fetch_response(b"t", &bomb.repeat(count));
         let tape = dissected(&message.bytes, message.response_to);
-        assert_eq!(tape.buffered_bytes(), 256 * message.bytes.len(), "{count}");
+        let budget = limits::COMPRESSION_RATIO * message.bytes.len();
+        assert_eq!(tape.buffered_bytes(), budget, "{count}");
         assert!(
             faults(&tape)
                 .iter()
@@ -328,29 +329,37 @@ fn a_truncated_batch_is_not_an_error_wherever_it_ends() {
 #[test]
 #[ignore = "slow"]
 fn the_buffers_of_a_message_are_limited() {
+    // Each byte of the message allows 32 in memory, and Wireshark needs half of them for its copy.
+    let max_memory = |length: usize| (32 * length).max(3 * limits::SHOWN_RECORD_BYTES);
     for framing in FRAMINGS {
         let bomb = match framing {
             Framing::OldLz4 => continue,
             framing => framing.zeros(SIZE),
         };
         let one = batch_with_payload(0, framing.codec_id().into(), 1, &bomb);
-        let records = one.repeat(4);
+        let records = one.repeat(26);
         let mut tape = Tape::new();
         let cost = allocation_counter::measure(|| tape = fetched(batches::FETCHED, &records));
-        // The tape has 32 bytes for each byte of the message, and Wireshark needs half of them for its copy.
-        let max_memory = 32 * records.len().clamp(1_000_000, 8_000_000);
-        assert!(tape.buffered_bytes() <= max_memory / 2, "{framing:?}");
-        // The allocator counts a growing buffer with its old and its doubled size, and the message is copied.
+        assert!(tape.buffered_bytes() <= max_memory(records.len()) / 2, "{framing:?}");
         assert!(
-            cost.bytes_max < (3 * max_memory / 2 + 2 * records.len()) as u64,
+            cost.bytes_max < max_memory(records.len()) as u64,
             "{framing:?}: {} bytes",
             cost.bytes_max
         );
-        let is_limited = faults(&tape)
-            .iter()
-            .any(|fault| matches!(fault, Fault::CompressionBound { .. }));
-        assert_eq!(is_limited, tape.buffered_bytes() < 4 * SIZE, "{framing:?}");
+        assert!(tape.is_limited(), "{framing:?}");
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_load_test_is_decoded_whole_up_to_the_limit() {
+    const VALUE: usize = 1_000_000;
+    let count = limits::SHOWN_RECORD_BYTES / VALUE;
+    let plain = Vec::from_iter((0..count).flat_map(|delta| record(delta as i32, &vec![b'x'; VALUE])));
+    let compressed = bombs::gzip(&plain, flate2::Compression::default());
+    assert!(plain.len() > 1000 * compressed.len(), "{}", compressed.len());
+    let tape = fetched(batches::FETCHED, &batch_with_payload(0, 1, count as i32, &compressed));
+    assert_eq!((tape.buffered_bytes(), faults(&tape)), (plain.len(), vec![]));
 }
 
 /// The codecs make room for the largest possible output of a block, which may be far more than the actual one.

@@ -4,14 +4,14 @@ use std::net::IpAddr;
 
 use kraft_net::DnsMessage;
 use kraft_protocol::util::{
-    BoundedMap, Cache, ConnectionId, Endpoint, FrameRef, Name, NameTable, Timestamp, is_loopback,
+    BoundedMap, Cache, ConnectionId, Endpoint, FrameRef, Name, NameTable, Overflow, Timestamp, is_loopback, limits,
 };
 
 use crate::model::endpoint::lookups::{LookupKey, Searches, first_label};
 use crate::thresholds::MAX_LOOKUP_DELAY;
 
 /// The maximum number of hosts that are stored, of servers, and of pairs of both.
-const MAX_HOSTS: usize = 10_000;
+const MAX_HOSTS: usize = limits::PARTICIPANTS;
 /// The maximum number of failed DNS lookups that are stored.
 const MAX_LOOKUPS: usize = 1_000;
 
@@ -71,11 +71,8 @@ pub struct EncryptedClients {
 
 impl EncryptedClients {
     /// The number of entries that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
-        self.established.evictions()
-            + self.contacts.evictions()
-            + self.servers.evictions()
-            + self.lost_requests.evictions()
+    pub(crate) fn evicted(&self) -> Overflow {
+        self.established.overflow() + self.contacts.overflow() + self.servers.overflow() + self.lost_requests.overflow()
     }
 
     /// Records a response to a client on `host`.

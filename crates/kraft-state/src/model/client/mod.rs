@@ -3,7 +3,8 @@
 pub(crate) mod encrypted;
 
 use kraft_protocol::util::{
-    BoundedMap, Cache, ConnectionId, Endpoint, Name, NameTable, PduId, PduRef, TimeDelta, Timestamp, scale,
+    BoundedMap, Cache, ConnectionId, Endpoint, Health, Name, NameTable, Overflow, PduId, PduRef, StableMap, TimeDelta,
+    Timestamp, limits,
 };
 use smallvec::SmallVec;
 
@@ -13,7 +14,7 @@ use super::occurrences::{Occurrences, UsualDelay};
 use crate::facts::{BrokerList, ClientKey, Library, MemberId, MemberTimeouts};
 
 /// The maximum number of clients that are stored, and of transactional ids.
-const MAX_CLIENTS: usize = scale::PARTICIPANTS;
+const MAX_CLIENTS: usize = limits::PARTICIPANTS;
 /// The maximum number of clients whose [`OutdatedRequests`] are stored.
 const MAX_OUTDATED_CLIENTS: usize = 1_000;
 /// The number of connections that are stored per client. The newest are kept, and open ones are preferred.
@@ -65,6 +66,12 @@ pub struct Client {
     pub(crate) transaction_end: PduId,
     /// For a broker: the last request that it forwarded to a controller, if that was rejected.
     pub rejected_forward: Option<RejectedForward>,
+}
+
+impl Health for Client {
+    fn is_healthy(&self) -> bool {
+        self.has_transfer_error != Some(true) && self.other_cluster.is_none()
+    }
 }
 
 impl Client {
@@ -318,7 +325,7 @@ pub struct TransactionalProducer {
 #[derive(Debug, Default)]
 pub struct Clients {
     /// The clients, by host and client id.
-    pub all: BoundedMap<ClientKey, Client, MAX_CLIENTS>,
+    pub all: StableMap<ClientKey, Client, MAX_CLIENTS>,
     /// The clients whose connections cannot be decrypted.
     pub encrypted: EncryptedClients,
     /// The transactional producers, by transactional id.
@@ -344,11 +351,11 @@ impl Clients {
     }
 
     /// The number of entries that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
-        self.all.evictions()
-            + self.producers.evictions()
-            + self.lost_requests.evictions()
-            + self.users.evictions()
+    pub(crate) fn evicted(&self) -> Overflow {
+        self.all.overflow()
+            + self.producers.overflow()
+            + self.lost_requests.overflow()
+            + self.users.overflow()
             + self.encrypted.evicted()
     }
 }

@@ -14,7 +14,7 @@ pub(crate) mod quorum;
 pub(crate) mod quorum_node;
 pub(crate) mod quorums;
 
-use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, TimeDelta};
+use kraft_protocol::util::{BoundedMap, Endpoint, Name, Overflow, PduId, TimeDelta};
 use smallvec::SmallVec;
 
 use self::activity::Activities;
@@ -67,21 +67,21 @@ pub struct ClusterState {
 
 impl ClusterState {
     /// The number of evicted entries about single brokers and quorum nodes.
-    pub(crate) fn node_evictions(&self) -> u64 {
-        self.brokers.evicted() + self.quorum_nodes.evicted() + self.quorums.evicted() + self.log_readers.evictions()
+    pub(crate) fn node_evictions(&self) -> Overflow {
+        self.brokers.evicted() + self.quorum_nodes.evicted() + self.quorums.evicted() + self.log_readers.overflow()
     }
 
     /// The number of evicted entries about whole clusters and their metadata.
-    pub(crate) fn cluster_evictions(&self) -> u64 {
-        let mut count = self.registrations.evictions()
-            + self.controllers.evictions()
-            + self.timeouts.evictions()
-            + self.logs.evictions();
+    pub(crate) fn cluster_evictions(&self) -> Overflow {
+        let mut count = self.registrations.overflow()
+            + self.controllers.overflow()
+            + self.timeouts.overflow()
+            + self.logs.overflow();
         for cluster in self.logs.values() {
-            count += cluster.feature_levels.evictions();
+            count = count + cluster.feature_levels.overflow();
         }
         for cluster in self.registrations.values() {
-            count += cluster.directories.evictions();
+            count = count + cluster.directories.overflow();
         }
         count
     }

@@ -2,7 +2,7 @@
 //! same `node.id`, each is a process of its own.
 
 use kraft_protocol::schema::error_codes;
-use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, Timestamp};
+use kraft_protocol::util::{BoundedMap, Endpoint, Name, Overflow, PduId, PduRef, Timestamp, limits};
 
 use super::broker::{Broker, BrokerStatus, LoggedRegistration};
 use crate::model::ids::{NodeId, ProcessId};
@@ -10,10 +10,10 @@ use crate::model::occurrences::Occurrences;
 use crate::thresholds::WINDOW;
 
 /// The maximum number of brokers that are stored. The largest clusters have some hundreds, and each takes much memory.
-pub const MAX_BROKERS: usize = 2_000;
+pub const MAX_BROKERS: usize = limits::BROKERS;
 
 /// The maximum number of processes that are stored.
-pub const MAX_PROCESSES: usize = 5_000;
+pub const MAX_PROCESSES: usize = limits::BROKER_PROCESSES;
 /// The number of recent processes per broker id that a lookup considers.
 const MAX_CANDIDATES: usize = 64;
 
@@ -171,8 +171,8 @@ impl Brokers {
     }
 
     /// The number of brokers and processes that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
-        self.all.evictions() + self.processes.evictions()
+    pub(crate) fn evicted(&self) -> Overflow {
+        self.all.overflow() + self.processes.overflow()
     }
 
     /// The process of a broker that was accepted last, or else its newest process; `None` if it has none.

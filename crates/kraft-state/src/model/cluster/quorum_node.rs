@@ -7,7 +7,7 @@
 //! - The process opens a connection while another one is fetching the log. Each process uses one correlation id counter
 //!   for all its connections, so the ids show which process has sent a request.
 
-use kraft_protocol::util::{BoundedMap, Cache, Name};
+use kraft_protocol::util::{BoundedMap, Cache, Name, Overflow};
 
 use super::log_fetch::LogFetch;
 use super::quorums::{MAX_NODES, QuorumRole};
@@ -154,8 +154,8 @@ impl QuorumNodes {
     }
 
     /// The number of nodes that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
-        self.all.evictions()
+    pub(crate) fn evicted(&self) -> Overflow {
+        self.all.overflow()
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The size of this state depends on the number of nodes, up to a limit, and not on the number of messages.
 
-use kraft_protocol::util::{BoundedMap, Name, PduId, PduRef, Timestamp};
+use kraft_protocol::util::{BoundedMap, Name, Overflow, PduId, PduRef, Timestamp};
 
 use super::log_fetch::LogFetch;
 use super::node_state::NodeState;
@@ -106,8 +106,8 @@ impl Quorums {
     }
 
     /// The number of quorums and nodes that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
-        self.quorums.evictions() + self.nodes.evictions()
+    pub(crate) fn evicted(&self) -> Overflow {
+        self.quorums.overflow() + self.nodes.overflow()
     }
 
     /// The first PDU of each period in which a quorum has no leader, or a candidate is rejected.

@@ -3,13 +3,13 @@
 use std::cell::OnceCell;
 
 use kraft_protocol::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
-use kraft_protocol::util::{BoundedMap, TimeDelta, scale};
+use kraft_protocol::util::{BoundedMap, TimeDelta, limits};
 
 use crate::facts::{FetchConfig, PartitionEntry, PartitionKey};
 use crate::model::ids::ClusterKey;
 
 /// The maximum number of partitions whose fetch offset is stored per connection.
-const MAX_PARTITIONS: usize = scale::PARTITIONS;
+const MAX_PARTITIONS: usize = limits::PARTITIONS;
 
 /// A partition in a Fetch request, and its fetch offset; `None` if the request removes it from the fetch session.
 pub(crate) type FetchOffsetChange = (PartitionKey, Option<i64>);

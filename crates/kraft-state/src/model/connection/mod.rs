@@ -17,7 +17,7 @@ use kraft_net::{ExpectedPdus, InFlightRequests, MessageHash, Segment, Side, TcpS
 use kraft_protocol::decode::EchoedSecrets;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::{
-    Cache, ConnectionId, Direction, Endpoint, FindingId, Name, NumberedList, PduId, Timestamp, scale,
+    Cache, ConnectionId, Direction, Endpoint, FindingId, Name, NumberedList, PduId, Timestamp, limits,
 };
 use smallvec::SmallVec;
 
@@ -421,7 +421,7 @@ pub struct Connections {
     /// The stand-in for any evicted connection: closed, and with nothing else known.
     evicted: Connection,
     /// The connections that were evicted while they were open. If one resumes, it gets a new id.
-    pub(crate) evicted_while_open: Cache<ConnectionId, (), { 4 * scale::PARTICIPANTS }>,
+    pub(crate) evicted_while_open: Cache<ConnectionId, (), { 4 * limits::CONNECTIONS }>,
     /// All TCP streams, including those that carry no Kafka message.
     pub streams: TcpStreams,
     /// The PDUs that are, or may be, copies from the other side of a NAT or a TCP proxy.

@@ -4,30 +4,29 @@ use std::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
 use kraft_net::without_search_domains;
-use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameKind, NameTable, PduId, PduRef, is_loopback};
+use kraft_protocol::util::{
+    BoundedMap, Cache, Endpoint, Name, NameKind, NameTable, Overflow, PduId, PduRef, is_loopback, limits,
+};
 
 use crate::model::occurrences::Occurrences;
-
-/// The maximum number of advertised addresses that are stored.
-const MAX_ADDRESSES: usize = 10_000;
 
 /// The advertised addresses of all brokers.
 #[derive(Debug, Default)]
 pub struct AdvertisedListeners {
     /// The id of the broker that advertises each address, and the responses with it.
-    brokers: BoundedMap<Endpoint, (i32, Occurrences<PduRef>), MAX_ADDRESSES>,
+    brokers: BoundedMap<Endpoint, (i32, Occurrences<PduRef>), { limits::ADVERTISED_ADDRESSES }>,
     /// The addresses that several brokers have advertised, at the same time or in turn.
-    pub(crate) shared: Cache<Endpoint, (), MAX_ADDRESSES>,
+    pub(crate) shared: Cache<Endpoint, (), { limits::ADVERTISED_ADDRESSES }>,
     /// For each port that is advertised with a host name instead of an IP address, that name; `None` if there are
     /// several.
     host_name_by_port: Cache<u16, Option<Name>, { 1 << 16 }>,
     /// All advertised ports.
     ports: Cache<u16, (), { 1 << 16 }>,
     /// For the hash of each advertised host name, the first address with it.
-    by_host_name: BoundedMap<u64, Endpoint, MAX_ADDRESSES>,
+    by_host_name: BoundedMap<u64, Endpoint, { limits::ADVERTISED_ADDRESSES }>,
     /// For each address in a Metadata response, a response that stands for the brokers that were listed with it: the one
     /// that it got first, and the current one. An address gets the earliest one of those beside which it is listed.
-    listings: BoundedMap<Endpoint, [PduId; 2], MAX_ADDRESSES>,
+    listings: BoundedMap<Endpoint, [PduId; 2], { limits::ADVERTISED_ADDRESSES }>,
 }
 
 /// The broker that advertises the address of a server.
@@ -68,8 +67,8 @@ impl AdvertisedListeners {
     }
 
     /// The number of addresses that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
-        self.brokers.evictions() + self.by_host_name.evictions()
+    pub(crate) fn evicted(&self) -> Overflow {
+        self.brokers.overflow() + self.by_host_name.overflow()
     }
 
     /// The advertised address and the id of its broker for a name in DNS, which may end in a search domain.

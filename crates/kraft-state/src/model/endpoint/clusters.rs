@@ -3,10 +3,8 @@
 //! Only the ids that servers give or accept count here. [`crate::model::cluster`] has those that nodes claim, which may
 //! be wrong.
 
-use kraft_protocol::util::{BoundedMap, Endpoint, Name};
+use kraft_protocol::util::{BoundedMap, Endpoint, Name, Overflow, limits};
 
-/// The maximum number of clusters that have a [`ClusterView`].
-const MAX_CLUSTERS: usize = 100;
 /// The maximum number of advertised addresses and hosts whose cluster is stored.
 const MAX_ADDRESSES: usize = 20_000;
 
@@ -44,7 +42,7 @@ impl ClusterView {
 #[derive(Debug, Default)]
 pub(crate) struct ClusterViews {
     /// The views, by cluster id.
-    pub(crate) by_id: BoundedMap<Name, ClusterView, MAX_CLUSTERS>,
+    pub(crate) by_id: BoundedMap<Name, ClusterView, { limits::CLUSTERS }>,
     /// The view of all connections whose cluster is unknown.
     pub(crate) unidentified: ClusterView,
     /// The id of the cluster that has last advertised each IP address, with its port and without.
@@ -58,8 +56,8 @@ impl ClusterViews {
     }
 
     /// The number of entries that were evicted.
-    pub(super) fn evicted(&self) -> u64 {
-        self.by_id.evictions() + self.advertisers.evictions()
+    pub(super) fn evicted(&self) -> Overflow {
+        self.by_id.overflow() + self.advertisers.overflow()
     }
 
     /// Whether a server whose cluster is unknown may be a broker of this one.

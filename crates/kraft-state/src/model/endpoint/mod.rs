@@ -8,7 +8,7 @@ pub(crate) mod lookups;
 pub(crate) mod server;
 pub(crate) mod survey;
 
-use kraft_protocol::util::{Endpoint, Name};
+use kraft_protocol::util::{Endpoint, Name, Overflow};
 
 use self::advertised::AdvertisedListeners;
 use self::clusters::{ClusterView, ClusterViews};
@@ -41,7 +41,7 @@ pub struct EndpointState {
 
 impl EndpointState {
     /// The number of entries that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
+    pub(crate) fn evicted(&self) -> Overflow {
         self.servers.evicted() + self.advertised.evicted() + self.registered.evicted() + self.clusters.evicted()
     }
 

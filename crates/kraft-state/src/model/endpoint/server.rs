@@ -2,14 +2,12 @@
 
 use kraft_net::ports::{is_common_broker_port, is_common_controller_port, may_be_typo_of};
 use kraft_protocol::util::{
-    BoundedMap, Cache, ConnectionId, Endpoint, FrameRef, Name, NameTable, PduId, Timestamp, is_loopback,
+    BoundedMap, Cache, ConnectionId, Endpoint, FrameRef, Name, NameTable, Overflow, PduId, Timestamp, is_loopback,
+    limits,
 };
 
 use crate::model::ids::QuorumNodeId;
 use crate::thresholds::MIN_SUSTAINED_TIME;
-
-/// The maximum number of servers that are stored.
-const MAX_SERVERS: usize = 100_000;
 
 /// The state of one server address. A "controller response" is a response to an API that only controllers support.
 #[derive(Clone, Copy, Debug, Default)]
@@ -134,23 +132,23 @@ pub fn is_ipv6(address: Endpoint, names: &NameTable) -> bool {
 #[derive(Debug, Default)]
 pub struct Servers {
     /// The servers, by address.
-    pub all: BoundedMap<Endpoint, Server, MAX_SERVERS>,
+    pub all: BoundedMap<Endpoint, Server, { limits::SERVERS }>,
     /// For each host, the first port that has responded as a controller.
-    pub(crate) controller_ports: BoundedMap<Name, u16, MAX_SERVERS>,
+    pub(crate) controller_ports: BoundedMap<Name, u16, { limits::SERVERS }>,
     /// The ports of all controllers.
     pub(crate) any_controller_ports: Cache<u16, (), { 1 << 16 }>,
     /// For each host that fetches as a follower or has a Raft client, its node id; `None` if it has used several.
-    pub(crate) node_ids: BoundedMap<Name, Option<i32>, MAX_SERVERS>,
+    pub(crate) node_ids: BoundedMap<Name, Option<i32>, { limits::SERVERS }>,
     /// The hosts on which a node has begun a SASL authentication, during which it has no client id.
-    pub(crate) sasl_nodes: Cache<Name, (), MAX_SERVERS>,
+    pub(crate) sasl_nodes: Cache<Name, (), { limits::SERVERS }>,
     /// For each port, the latest connection attempts over IPv4.
     over_ipv4: Cache<DualStackPort, Ipv4Attempts, { 1 << 16 }>,
 }
 
 impl Servers {
     /// The number of entries that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
-        self.all.evictions() + self.controller_ports.evictions() + self.node_ids.evictions()
+    pub(crate) fn evicted(&self) -> Overflow {
+        self.all.overflow() + self.controller_ports.overflow() + self.node_ids.overflow()
     }
 
     /// The state of a server. An unknown server has the default state.

@@ -1,7 +1,7 @@
 //! One consumer group: its protocol, its coordinator and its rebalance, with its members and partitions.
 
 use foldhash::HashSet;
-use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, Timestamp};
+use kraft_protocol::util::{BoundedMap, Endpoint, Health, Name, PduId, PduRef, Timestamp};
 
 use super::group_state::{GroupDescription, GroupState};
 use super::history::GroupHistory;
@@ -84,6 +84,12 @@ pub struct ConsumerGroup {
     pub partitions: GroupPartitions,
     /// The state and lag over time; `None` if there were already too many groups when this one appeared.
     pub history: Option<Box<GroupHistory>>,
+}
+
+impl Health for ConsumerGroup {
+    fn is_healthy(&self) -> bool {
+        self.rebalance.is_none()
+    }
 }
 
 impl ConsumerGroup {

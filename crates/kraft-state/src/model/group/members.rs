@@ -4,12 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use foldhash::HashMap;
-use kraft_protocol::util::{BoundedMap, ConnectionId, Name, NameTable, PduId, PduRef, Timestamp};
+use kraft_protocol::util::{BoundedMap, ConnectionId, Name, NameTable, PduId, PduRef, Timestamp, limits};
 
 use crate::facts::{ClientKey, MemberId, MemberTimeouts, TopicPartition};
-
-/// The maximum number of members that are stored per group.
-const MAX_MEMBERS: usize = 20_000;
 
 /// A member of a consumer group.
 #[derive(Clone, Debug)]
@@ -71,7 +68,7 @@ impl GroupMember {
 /// The members of a group, by member id.
 #[derive(Clone, Debug, Default)]
 pub struct GroupMembers {
-    by_id: BoundedMap<MemberId, GroupMember, MAX_MEMBERS>,
+    by_id: BoundedMap<MemberId, GroupMember, { limits::GROUP_MEMBERS }>,
     /// The end of each member's session. The state of the group is needed after each message, and must not take a
     /// search among members that have fallen silent.
     session_ends: BTreeSet<(Timestamp, MemberId)>,
@@ -79,7 +76,7 @@ pub struct GroupMembers {
 
 impl GroupMembers {
     /// All members, from the least to the most recently active.
-    pub fn all(&self) -> &BoundedMap<MemberId, GroupMember, MAX_MEMBERS> {
+    pub fn all(&self) -> &BoundedMap<MemberId, GroupMember, { limits::GROUP_MEMBERS }> {
         &self.by_id
     }
 

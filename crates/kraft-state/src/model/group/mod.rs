@@ -13,17 +13,17 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
-use kraft_protocol::util::{BoundedMap, Name, NameTable, scale};
+use kraft_protocol::util::{Name, NameTable, Overflow, StableMap, limits};
 
 use self::consumer_group::ConsumerGroup;
 use self::coordinator_commits::CoordinatorCommits;
 use self::rebalance::Rebalances;
 
 /// The maximum number of groups that are stored.
-const MAX_GROUPS: usize = scale::PARTICIPANTS;
+const MAX_GROUPS: usize = limits::PARTICIPANTS;
 /// Once all groups together have this many partitions, groups and partitions that only appear in responses to
 /// monitoring tools are no longer added. Each group also counts as [`GROUP_WEIGHT`] partitions.
-const MAX_MONITORED: usize = scale::PARTITIONS;
+const MAX_MONITORED: usize = limits::PARTITIONS;
 /// The number of partitions that take about as much memory as a group.
 const GROUP_WEIGHT: usize = 5;
 
@@ -31,7 +31,7 @@ const GROUP_WEIGHT: usize = 5;
 #[derive(Debug, Default)]
 pub struct Groups {
     /// The groups, by group id. Only [`Groups::entry`] adds one.
-    pub all: BoundedMap<Name, ConsumerGroup, MAX_GROUPS>,
+    pub all: StableMap<Name, ConsumerGroup, MAX_GROUPS>,
     /// The number of partitions of all groups together. Each [`partitions::GroupPartitions`] keeps it up to date.
     partition_count: Arc<AtomicUsize>,
     /// The number of times that there was no room for a group or partition that only monitoring shows.
@@ -76,11 +76,14 @@ impl Groups {
     }
 
     /// The number of groups, members and partitions that were evicted, or found no room.
-    pub(crate) fn evicted(&self) -> u64 {
-        let mut count = self.all.evictions() + self.rejected + self.rebalances.evicted_groups();
+    pub(crate) fn evicted(&self) -> Overflow {
+        let mut count =
+            self.all.overflow() + Overflow::new(self.rejected, limits::PARTITIONS) + self.rebalances.evicted_groups();
         for group in self.all.values() {
-            count +=
-                group.members.all().evictions() + group.partitions.all().evictions() + group.subscribed.evictions();
+            count = count
+                + group.members.all().overflow()
+                + group.partitions.all().overflow()
+                + group.subscribed.overflow();
         }
         count
     }

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
-use kraft_protocol::util::{BoundedMap, NameTable, scale};
+use kraft_protocol::util::{BoundedMap, NameTable, limits};
 
 use super::progress::GroupProgress;
 use crate::facts::TopicPartition;
 
 /// The maximum number of partitions that are stored per group.
-pub(super) const MAX_PARTITIONS: usize = scale::PARTITIONS;
+pub(super) const MAX_PARTITIONS: usize = limits::PARTITIONS;
 
 /// The progress of a group in each partition that it consumes.
 #[derive(Debug, Default)]

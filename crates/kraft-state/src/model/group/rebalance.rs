@@ -6,19 +6,17 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use kraft_protocol::util::{BoundedMap, Cache, Name, PduId, PduRef, TimeDelta, Timestamp, scale};
+use kraft_protocol::util::{BoundedMap, Cache, Name, Overflow, PduId, PduRef, TimeDelta, Timestamp, limits};
 
 use crate::facts::{ClientKey, MemberId, TopicPartition};
 use crate::model::occurrences::{ClientOccurrences, Occurrences};
 
-/// The maximum number of rebalances that are stored, of all groups together.
-const MAX_REBALANCES: usize = 10_000;
 /// The maximum total [size](Assignee::size) of the stored assignments. This is about 6 MB.
 const MAX_SIZE: usize = 500_000;
 /// The maximum number of groups whose rebalances are followed.
-const MAX_GROUPS: usize = scale::PARTICIPANTS;
+const MAX_GROUPS: usize = limits::PARTICIPANTS;
 /// The maximum number of members for which a [`JoinStage`] is stored.
-const MAX_MEMBERS: usize = scale::PARTICIPANTS;
+const MAX_MEMBERS: usize = limits::PARTICIPANTS;
 /// The number of a group's latest rebalances that can still get an assignment. Members change their epoch one by one.
 const MAX_OVERLAPPING: usize = 8;
 
@@ -217,8 +215,8 @@ impl Rebalances {
     }
 
     /// The number of groups that were evicted.
-    pub(crate) fn evicted_groups(&self) -> u64 {
-        self.groups.evictions()
+    pub(crate) fn evicted_groups(&self) -> Overflow {
+        self.groups.overflow()
     }
 
     /// Forgets the generation of a group. Its past rebalances stay.
@@ -432,7 +430,7 @@ impl Rebalances {
     }
 
     fn evict(&mut self) {
-        while self.stored.len() > MAX_REBALANCES || self.size > MAX_SIZE {
+        while self.stored.len() > limits::REBALANCES || self.size > MAX_SIZE {
             let Some(oldest) = self.stored.pop_front() else { return };
             self.size -= oldest.assignees.values().map(Assignee::size).sum::<usize>();
             self.evicted += 1;

@@ -10,7 +10,7 @@ pub(crate) mod tracker;
 pub(crate) mod windows;
 
 use kraft_net::RttEstimator;
-use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, PduId, SearchCursor, TimeDelta, scale};
+use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, PduId, SearchCursor, TimeDelta, limits};
 
 use self::breakdown::{BreakdownKey, EncryptedBreakdown, LatencyBreakdown};
 use self::followers::FollowerAcks;
@@ -20,7 +20,7 @@ use self::windows::LatencyWindows;
 use crate::facts::ClientKey;
 
 /// The maximum number of breakdowns that are stored, of clients with patterns, and of pairs of hosts.
-const MAX_BREAKDOWNS: usize = 2 * scale::PARTICIPANTS;
+const MAX_BREAKDOWNS: usize = 2 * limits::PARTICIPANTS;
 /// The maximum number of leaders for which follower acknowledgments are stored.
 const MAX_LEADERS: usize = 200;
 

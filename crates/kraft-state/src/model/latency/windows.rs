@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use foldhash::HashMap;
-use kraft_protocol::util::{BoundedMap, Cache, PduId, PduRef, Timestamp};
+use kraft_protocol::util::{BoundedMap, Cache, PduId, PduRef, Timestamp, limits};
 
 use super::breakdown::{BreakdownKey, LatencyBreakdown};
 use super::patterns::ClientPatterns;
@@ -16,8 +16,6 @@ use crate::thresholds::{LATENCY_WINDOW, MIN_SLOW_PERIOD, MIN_SUSTAINED_TIME};
 
 /// The maximum number of open windows. Beyond it, the oldest end early.
 const MAX_WINDOWS: usize = 10_000;
-/// The maximum number of slow periods, and of clients that are in one.
-const MAX_PERIODS: usize = 5_000;
 /// The maximum number of breakdowns of one client in a window or period.
 const MAX_BREAKDOWNS: usize = 1_000;
 
@@ -75,9 +73,9 @@ pub struct LatencyWindows {
     /// The start and the client of each open window, oldest first.
     starts: VecDeque<(Timestamp, ClientKey)>,
     /// For each client that was held up in its last window, the sums of its period so far, including its open window.
-    growing: Cache<ClientKey, ClientSums, MAX_PERIODS>,
+    growing: Cache<ClientKey, ClientSums, { limits::SLOW_PERIODS }>,
     /// The sums of each period at the end of its last slow window, and whether it has ended. The key is its start.
-    pub(crate) periods: BoundedMap<PduId, (ClientSums, bool), MAX_PERIODS>,
+    pub(crate) periods: BoundedMap<PduId, (ClientSums, bool), { limits::SLOW_PERIODS }>,
 }
 
 impl LatencyWindows {

@@ -2,7 +2,7 @@
 
 use kraft_protocol::decode::schema_registry::{Framing, find_schema, schema_id};
 use kraft_protocol::decode::{Codec, records};
-use kraft_protocol::util::{ConnectionId, Name, PduId, PduRef, TimeDelta, Timestamp};
+use kraft_protocol::util::{ConnectionId, Health, Name, PduId, PduRef, TimeDelta, Timestamp};
 
 use super::lag_trend::{LagSample, LagTrend};
 use super::transactions::TransactionLengths;
@@ -124,6 +124,12 @@ pub struct ConsumedPartition {
     has_schemas: bool,
     /// The offset of the first value without that prefix since the consumer started, or committed beyond the last one.
     first_without_schema: Option<i64>,
+}
+
+impl Health for ConsumedPartition {
+    fn is_healthy(&self) -> bool {
+        self.rewinds.is_none() && self.open_transaction.is_none() && self.defective_batch.is_none()
+    }
 }
 
 impl ConsumedPartition {

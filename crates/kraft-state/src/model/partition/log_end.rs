@@ -1,12 +1,12 @@
 //! The end offset of each partition, from sources other than its consumers' fetches: ListOffsets responses to any
 //! client, and Produce responses.
 
-use kraft_protocol::util::{BoundedMap, Cache, Endpoint, NameTable, PduRef, scale};
+use kraft_protocol::util::{BoundedMap, Cache, Endpoint, NameTable, Overflow, PduRef, limits};
 
 use crate::facts::TopicPartition;
 
 /// The maximum number of partitions whose end is stored: of those that groups consume, and of the others.
-const MAX_PARTITIONS: usize = scale::PARTITIONS;
+const MAX_PARTITIONS: usize = limits::PARTITIONS;
 
 /// An offset that the log of a partition had reached.
 #[derive(Clone, Copy, Debug)]
@@ -77,8 +77,8 @@ impl LogEnds {
     }
 
     /// The number of partitions of groups that were evicted, or found no room.
-    pub(super) fn evicted(&self) -> u64 {
-        self.watched.evictions() + self.rejected
+    pub(super) fn evicted(&self) -> Overflow {
+        self.watched.overflow() + Overflow::new(self.rejected, limits::PARTITIONS)
     }
 
     /// Moves the samples of topic ids to the names that they have got.

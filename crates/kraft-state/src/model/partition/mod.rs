@@ -16,7 +16,7 @@ pub(crate) mod topic;
 mod transactions;
 pub(crate) mod truncation;
 
-use kraft_protocol::util::{BoundedMap, Cache, Name, scale};
+use kraft_protocol::util::{BoundedMap, Cache, Name, Overflow, StableMap, limits};
 
 use self::acknowledged::AcknowledgedOffsets;
 use self::appends::Appends;
@@ -34,7 +34,7 @@ use self::truncation::Truncation;
 use crate::facts::{ClientKey, TopicPartition};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
-const MAX_PAIRS: usize = scale::PARTITIONS;
+const MAX_PAIRS: usize = limits::PARTITIONS;
 /// The maximum number of partitions whose offsets are compared across producers.
 const MAX_ACKNOWLEDGED: usize = 20_000;
 
@@ -81,24 +81,24 @@ pub struct PartitionState {
 
 impl PartitionState {
     /// The number of evicted entries whose loss may hide a problem.
-    pub(crate) fn evicted(&self) -> u64 {
-        self.failing_topics.evictions()
-            + self.consumed.evictions()
-            + self.produced.evictions()
-            + self.rejections.evictions()
-            + self.truncations.evictions()
+    pub(crate) fn evicted(&self) -> Overflow {
+        self.failing_topics.overflow()
+            + self.consumed.overflow()
+            + self.produced.overflow()
+            + self.rejections.overflow()
+            + self.truncations.overflow()
             + self.replicas.evicted()
-            + self.reader_accounts.evictions()
+            + self.reader_accounts.overflow()
             + self.log_ends.evicted()
-            + self.topic_sizes.evictions()
-            + self.consumed_topics.evictions()
+            + self.topic_sizes.overflow()
+            + self.consumed_topics.overflow()
             + self.inferred_topics.evicted()
     }
 }
 
 /// The partitions that each client consumes.
-pub(crate) type ConsumedPartitions = BoundedMap<(ClientKey, TopicPartition), ConsumedPartition, MAX_PAIRS>;
+pub(crate) type ConsumedPartitions = StableMap<(ClientKey, TopicPartition), ConsumedPartition, MAX_PAIRS>;
 /// The partitions that each client produces to.
-pub(crate) type ProducedPartitions = BoundedMap<(ClientKey, TopicPartition), ProducedPartition, MAX_PAIRS>;
+pub(crate) type ProducedPartitions = StableMap<(ClientKey, TopicPartition), ProducedPartition, MAX_PAIRS>;
 /// The partitions whose log was truncated.
 pub(crate) type Truncations = BoundedMap<TopicPartition, Truncation, MAX_PAIRS>;

@@ -1,6 +1,6 @@
 //! The progress of one producer in one partition.
 
-use kraft_protocol::util::{Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
+use kraft_protocol::util::{Endpoint, Health, Name, PduId, PduRef, TimeDelta, Timestamp};
 
 /// A successful append to a partition, according to a Produce response.
 #[derive(Clone, Copy, Debug)]
@@ -51,6 +51,12 @@ pub struct ProducedPartition {
     pub log_start_offset: Option<i64>,
     /// The producer's last transaction in the partition.
     pub transaction: Option<TransactionStart>,
+}
+
+impl Health for ProducedPartition {
+    fn is_healthy(&self) -> bool {
+        self.expired_timestamp.is_none()
+    }
 }
 
 impl ProducedPartition {

@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::util::{BoundedMap, ConnectionId, PduId, PduRef, scale};
+use kraft_protocol::util::{ConnectionId, Health, PduId, PduRef, StableMap, limits};
 
 use super::acknowledged::AcknowledgedOffsets;
 use super::reader_account::sum;
@@ -17,7 +17,7 @@ use crate::model::connection::Connections;
 use crate::thresholds::{LATE_RESPONSE, SAME_EVENT, WINDOW};
 
 /// The maximum number of pairs of a producer and a partition that have an account.
-const MAX_ACCOUNTS: usize = scale::PARTITIONS;
+const MAX_ACCOUNTS: usize = limits::PARTITIONS;
 /// The maximum number of unacknowledged batches in one account. Most producers have up to five in flight.
 const MAX_OPEN_BATCHES: usize = 256;
 
@@ -78,8 +78,14 @@ pub struct ProducerAccount {
     open: VecDeque<OpenBatch>,
 }
 
+impl Health for ProducerAccount {
+    fn is_healthy(&self) -> bool {
+        self.failed.unwrap_or(0) == 0 && self.duplicated == 0
+    }
+}
+
 /// The accounts of all producers. After an eviction, an account may lack its beginning.
-pub(crate) type ProducerAccounts = BoundedMap<(ClientKey, TopicPartition), ProducerAccount, MAX_ACCOUNTS>;
+pub(crate) type ProducerAccounts = StableMap<(ClientKey, TopicPartition), ProducerAccount, MAX_ACCOUNTS>;
 
 /// A request has repeated records that the broker may already have appended.
 #[derive(Clone, Copy, Debug)]

@@ -1,7 +1,7 @@
 //! Counts the records that each consumer, follower and share group gets from each partition, for reports.
 
 use kraft_protocol::decode::records::batch_headers;
-use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, OffsetRanges, PduRef, scale};
+use kraft_protocol::util::{ConnectionId, Endpoint, Health, Name, OffsetRanges, PduRef, StableMap, limits};
 use smallvec::SmallVec;
 
 use super::consumed::ConsumedPartition;
@@ -11,7 +11,7 @@ use crate::model::occurrences::Occurrences;
 use crate::thresholds::MANY_DELIVERIES;
 
 /// The maximum number of pairs of a reader and a partition that have an account.
-const MAX_ACCOUNTS: usize = scale::PARTITIONS;
+const MAX_ACCOUNTS: usize = limits::PARTITIONS;
 /// The maximum number of open transactions whose records are counted in one account.
 const MAX_TRANSACTIONS: usize = 16;
 
@@ -29,7 +29,7 @@ pub enum ReaderId {
 /// A reader, and the partition that it reads.
 pub type ReaderKey = (ReaderId, TopicPartition);
 /// The accounts of all readers. After an eviction, an account may lack its beginning.
-pub(crate) type ReaderAccounts = BoundedMap<ReaderKey, ReaderAccount, MAX_ACCOUNTS>;
+pub(crate) type ReaderAccounts = StableMap<ReaderKey, ReaderAccount, MAX_ACCOUNTS>;
 
 /// Something that a response has changed in an account. The counts are totals since the account began.
 #[derive(Clone, Copy, Debug)]
@@ -117,6 +117,12 @@ pub struct ReaderAccount {
     transactions: SmallVec<[(i64, u64); 1]>,
     /// The last response, unless the capture lacks a part of it.
     pub cursor: Option<Cursor>,
+}
+
+impl Health for ReaderAccount {
+    fn is_healthy(&self) -> bool {
+        self.delivered_again.unwrap_or(0) == 0 && self.skipped == 0
+    }
 }
 
 /// The sum of two counts, which is unknown if either is.

@@ -9,7 +9,7 @@ use kraft_protocol::decode::records::BatchHeader;
 use kraft_protocol::schema::error_codes::{ClientReaction, code};
 use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
-use kraft_protocol::util::{BoundedMap, ConnectionId, Name, PduRef, Timestamp, scale};
+use kraft_protocol::util::{BoundedMap, ConnectionId, Name, PduRef, Timestamp, limits};
 
 use crate::facts::redirects::{OUT_OF_ORDER, is_unavailable};
 use crate::facts::{ClientKey, Facts, PartitionEntry, TopicPartition};
@@ -18,7 +18,7 @@ use crate::model::occurrences::Occurrences;
 use crate::thresholds::{LATE_RESPONSE, STALE};
 
 /// The maximum number of pairs of a producer and a partition whose rejections are followed.
-const MAX_PAIRS: usize = scale::PARTITIONS;
+const MAX_PAIRS: usize = limits::PARTITIONS;
 /// The maximum number of batches that are followed for one pair. Older ones are only counted.
 const MAX_BATCHES: usize = 256;
 

@@ -2,7 +2,9 @@
 
 use std::ops::Range;
 
-use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameTable, PduRef, TimeDelta, Timestamp, scale};
+use kraft_protocol::util::{
+    BoundedMap, Cache, Endpoint, Health, Name, NameTable, Overflow, PduRef, StableMap, TimeDelta, Timestamp, limits,
+};
 
 use crate::facts::{BrokerIds, IsrUpdate, NO_LEADER, TopicPartition};
 use crate::model::ids::{ClusterKey, NodeId};
@@ -10,9 +12,7 @@ use crate::model::occurrences::Occurrences;
 use crate::thresholds::METADATA_AGE;
 
 /// The maximum number of replicated partitions that are stored, and of deleted topics.
-const MAX_PARTITIONS: usize = scale::PARTITIONS;
-/// The maximum number of partitions whose last unclean election is stored.
-const MAX_ELECTIONS: usize = 20_000;
+const MAX_PARTITIONS: usize = limits::PARTITIONS;
 /// The maximum number of shrunk ISRs that are stored.
 const MAX_SHRUNK: usize = 2_000;
 /// The maximum number of out-of-sync replicas that are tracked per partition.
@@ -105,6 +105,12 @@ pub struct PartitionReplicas {
     pub out_of_sync: Vec<OutOfSyncReplica>,
 }
 
+impl Health for PartitionReplicas {
+    fn is_healthy(&self) -> bool {
+        self.out_of_sync.is_empty()
+    }
+}
+
 /// An ISR that has shrunk during the capture. A change lists neither the replicas nor the previous ISR, so the capture
 /// may not show which brokers are missing.
 #[derive(Clone, Debug)]
@@ -181,13 +187,11 @@ pub struct PartitionChange {
 
 /// The replicas of all partitions that have more than one.
 #[derive(Debug, Default)]
-pub struct ReplicaSets<const CAPACITY: usize = MAX_PARTITIONS> {
+pub struct ReplicaSets {
     /// The partitions, by topic id and partition index.
-    all: BoundedMap<([u8; 16], i32), PartitionReplicas, CAPACITY>,
-    /// The number of times that a partition has found no room in `all`, or was removed to make room.
-    dropped: u64,
+    all: StableMap<([u8; 16], i32), PartitionReplicas, MAX_PARTITIONS>,
     /// The last unclean election of each partition.
-    pub elections: BoundedMap<TopicPartition, UncleanElection, MAX_ELECTIONS>,
+    pub elections: BoundedMap<TopicPartition, UncleanElection, { limits::UNCLEAN_ELECTIONS }>,
     /// The ISRs whose last change has shrunk them, by topic id and partition index.
     shrunk: Cache<([u8; 16], i32), ShrunkIsr, MAX_SHRUNK>,
     /// The ids of the topics that were deleted.
@@ -196,10 +200,10 @@ pub struct ReplicaSets<const CAPACITY: usize = MAX_PARTITIONS> {
     returned_at: Cache<NodeId, Timestamp, MAX_SHRUNK>,
 }
 
-impl<const CAPACITY: usize> ReplicaSets<CAPACITY> {
+impl ReplicaSets {
     /// Applies an update of one partition. `is_down` tells whether a broker is known to be down.
     ///
-    /// Returns the partition, or `None` if it has a single replica, if there is no room for it, or if the update may be stale.
+    /// Returns the partition, or `None` if it has a single replica or if the update may be stale.
     pub(crate) fn apply(
         &mut self,
         update: &IsrUpdate,
@@ -212,9 +216,6 @@ impl<const CAPACITY: usize> ReplicaSets<CAPACITY> {
             return None;
         }
 
-        if !self.all.has_room_for(&key) && !self.make_room_for(update) {
-            return None;
-        }
         let partition = self.all.entry(key);
         if report.source == IsrSource::Metadata && partition.has_change_feed {
             return None;
@@ -237,30 +238,6 @@ impl<const CAPACITY: usize> ReplicaSets<CAPACITY> {
             partition.isr.clone_from(isr);
         }
         Some(partition)
-    }
-
-    /// Lets a partition with a short ISR take the place of a healthy one. Returns whether it has one.
-    ///
-    /// Each Metadata response lists the partitions in the same order. Evicting the oldest would lose each one just before its
-    /// next update, so a full map keeps what it has, and gives up only a partition that was just updated.
-    #[cold]
-    fn make_room_for(&mut self, update: &IsrUpdate) -> bool {
-        const MAX_SEARCHED: usize = 256;
-
-        self.dropped += 1;
-        let (Some(isr), Some(replicas)) = (&update.isr, &update.replicas) else {
-            return false;
-        };
-        if isr.len() >= replicas.len() {
-            return false;
-        }
-        let mut newest = self.all.iter().rev().take(MAX_SEARCHED);
-        let Some((healthy, _)) = newest.find(|(_, partition)| partition.out_of_sync.is_empty()) else {
-            return false;
-        };
-        drop(newest);
-        self.all.remove(&healthy);
-        true
     }
 
     /// Applies an update that the controller has made during the capture, and returns what it changes.
@@ -386,54 +363,7 @@ impl<const CAPACITY: usize> ReplicaSets<CAPACITY> {
     }
 
     /// The number of partitions that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
-        self.dropped + self.all.evictions() + self.elections.evictions() + self.deleted.evictions()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use kraft_protocol::util::{NameKind, PduId};
-
-    use super::*;
-
-    #[test]
-    fn a_full_map_keeps_its_partitions_and_prefers_short_isrs() {
-        const CAPACITY: usize = 100;
-        let host = NameTable::default().intern(NameKind::Host, b"10.0.0.1");
-        let report = IsrReport {
-            source: IsrSource::Metadata,
-            at: PduRef {
-                pdu: PduId(0),
-                frame: 1,
-                time: Timestamp(0),
-            },
-            server: Endpoint { host, port: 9092 },
-            cluster: ClusterKey(host),
-            knows_replicas: true,
-        };
-        let mut sets = ReplicaSets::<CAPACITY>::default();
-        for has_failed in [false, true, true] {
-            for partition in 0..120 {
-                let isr = if has_failed && partition % 10 == 0 {
-                    &[1][..]
-                } else {
-                    &[1, 2]
-                };
-                let update = IsrUpdate {
-                    topic: [1; 16],
-                    partition,
-                    replicas: Some([1, 2].into_iter().collect()),
-                    isr: Some(isr.iter().copied().collect()),
-                    leader: Some(1),
-                    is_unclean: false,
-                };
-                sets.apply(&update, report, |_| false);
-            }
-        }
-        let short = Vec::from_iter(sets.under_replicated().map(|(_, partition)| partition.out_of_sync[0]));
-        assert_eq!(short.len(), 12);
-        assert_eq!(short.iter().filter(|replica| replica.is_lost).count(), 10);
-        assert!(sets.evicted() > 0);
+    pub(crate) fn evicted(&self) -> Overflow {
+        self.all.overflow() + self.elections.overflow() + self.deleted.overflow()
     }
 }

@@ -1,13 +1,13 @@
 //! The sizes of topics, the topics that consumers have fetched, those that clients cannot use, and the names that are inferred.
 
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::util::{BoundedMap, Name, NameTable, PduId, PduRef, Timestamp, scale};
+use kraft_protocol::util::{BoundedMap, Name, NameTable, Overflow, PduId, PduRef, Timestamp, limits};
 use smallvec::SmallVec;
 
 use crate::facts::{ClientKey, TopicPartition};
 
 /// The maximum number of topics that are stored.
-const MAX_TOPICS: usize = scale::PARTICIPANTS;
+const MAX_TOPICS: usize = limits::PARTICIPANTS;
 
 /// The error for a topic that does not exist.
 pub const UNKNOWN_TOPIC: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
@@ -80,8 +80,8 @@ pub struct InferredTopics {
 
 impl InferredTopics {
     /// The number of entries that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
-        self.clients.evictions()
+    pub(crate) fn evicted(&self) -> Overflow {
+        self.clients.overflow()
     }
 
     /// Forgets the clients for which `stays` is false.

@@ -5,13 +5,12 @@
 //! a filter can count it.
 
 use foldhash::HashSet;
-use kraft_protocol::util::{BoundedMap, Cache, Name, PduId, PduRef, SearchCursor, TimeDelta, Timestamp};
+use kraft_protocol::util::{
+    BoundedMap, Cache, Name, Overflow, PduId, PduRef, SearchCursor, TimeDelta, Timestamp, limits,
+};
 
 use crate::facts::{ClientKey, Vote, VoterChange};
 use crate::model::ids::ProcessId;
-
-/// The maximum number of distinct changes that are stored.
-const MAX_CHANGES: usize = 100_000;
 
 /// One round of requests for votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -223,10 +222,10 @@ pub struct ChangeId(u32);
 /// All changes of a capture.
 #[derive(Debug, Default)]
 pub struct Changes {
-    by_id: BoundedMap<ChangeId, Change, MAX_CHANGES>,
-    ids: Cache<Change, ChangeId, MAX_CHANGES>,
+    by_id: BoundedMap<ChangeId, Change, { limits::CHANGES }>,
+    ids: Cache<Change, ChangeId, { limits::CHANGES }>,
     /// The times of the changes that may have happened long before their PDU, such as those in the metadata log.
-    times: Cache<ChangeId, Timestamp, MAX_CHANGES>,
+    times: Cache<ChangeId, Timestamp, { limits::CHANGES }>,
     next_id: u32,
     /// Each change with the PDU that shows it, in capture order.
     entries: Vec<(PduId, ChangeId)>,
@@ -289,8 +288,8 @@ impl Changes {
     }
 
     /// The number of changes that were evicted.
-    pub fn evicted(&self) -> u64 {
-        self.by_id.evictions()
+    pub fn evicted(&self) -> Overflow {
+        self.by_id.overflow()
     }
 }
 

@@ -199,7 +199,7 @@ fn listed_partitions_do_not_evict_the_end_of_a_consumed_one() {
             .state()
             .evictions()
             .iter()
-            .all(|(_, count)| *count == 0)
+            .all(|(_, overflow)| overflow.count == 0)
     );
 }
 
