@@ -3,8 +3,8 @@
 mod example;
 mod from_git;
 mod incident;
-#[cfg(feature = "plugin")]
 mod limits;
+#[cfg(feature = "plugin")]
 pub(crate) mod pages;
 mod readme;
 mod testing_page;

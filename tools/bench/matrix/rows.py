@@ -150,7 +150,7 @@ def batches() -> Iterator[Row]:
 
 
 def production_sizes() -> Iterator[Row]:
-    """Each large load against a tenth of it. The exit status shows that it was read whole."""
+    """Each large load against a tenth of it."""
     for load in LARGE:
         commands = {
             "--check": kraftshark("--check"),

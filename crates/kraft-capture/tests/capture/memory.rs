@@ -332,10 +332,9 @@ fn more_groups_than_a_table_shows_are_judged_and_can_be_selected() {
 #[ignore = "slow"]
 fn a_selection_finds_a_client_that_has_left_long_ago() {
     let mut capture = CaptureWriter::new();
-    for number in 0..2 * limits::DEPARTED as u32 {
+    for number in 0..2 * limits::DEPARTED as u16 {
         let name = format!("job-{number}");
-        crowds::run_job(&mut capture, number as _, &name, &[crowds::produce("t", 1, 0)]);
-        capture.wait(Duration::from_secs(1));
+        crowds::run_job(&mut capture, number, &name, &[crowds::produce("t", 1, 0)]);
     }
     let capture = capture.finish();
     let reader = || Reader::new().stream("", &capture[..]);

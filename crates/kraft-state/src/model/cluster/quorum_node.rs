@@ -186,7 +186,7 @@ mod tests {
         for node in 0..MAX_NODES as i32 + 5 {
             nodes.get_or_insert(QuorumNode::original(cluster, node));
         }
-        assert_eq!(nodes.evicted(), 5);
+        assert_eq!(nodes.evicted().count, 5);
         assert_eq!(nodes.find(cluster, 4), None);
         assert_eq!(nodes.find(cluster, 5), Some(QuorumNodeId(5)));
     }

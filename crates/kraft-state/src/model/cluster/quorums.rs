@@ -449,6 +449,6 @@ mod tests {
         for cluster in 0..MAX_QUORUMS + 2 {
             quorums.get_or_insert(Name::cluster(cluster));
         }
-        assert_eq!((quorums.clusters().count(), quorums.evicted()), (MAX_QUORUMS, 4));
+        assert_eq!((quorums.clusters().count(), quorums.evicted().count), (MAX_QUORUMS, 4));
     }
 }
