@@ -24,9 +24,9 @@ RECORDS = {
     "wide": 0,
     "partitions": 2000,
     "groups": 100,
-    "transit": 26_000,
+    "transit": 27_000,
     "large-fetch": 1000,
-    "load-test": 1000,
+    "load-test": 800,
 }
 
 

@@ -89,7 +89,7 @@ def large_fetch(file: BinaryIO, size: int) -> None:
 
 def load_test(file: BinaryIO, batches: int) -> None:
     """Each batch has 1 MB of padding, which zstd compresses about 1,000 to 1. It is produced, and then fetched."""
-    log = Log([Record(key=b"k", value=b"x" * 4000, trace_id=b"t")] * 250, Codec.ZSTD, batch_size=250)
+    log = Log([Record(key=b"k", value=b"x" * 5000, trace_id=b"t")] * 200, Codec.ZSTD, batch_size=200)
     capture = Capture(file)
     producer, consumer = capture.connect(b"writer"), capture.connect(b"reader")
     for offset in range(0, batches * log.batch_size, log.batch_size):
