@@ -16,9 +16,6 @@ use super::unnamed_topics;
 const FIRST_VENDOR_API_KEY: i16 = 10_000;
 const UPDATE_DEFINITIONS: &str = "Use a newer wireshark-kraft, or update its message definitions (docs/maintaining.md)";
 
-/// The place of `tcp.reassemble_out_of_order` in the GUI.
-const REASSEMBLY_PREFERENCE: &str = "Edit > Preferences > Protocols > TCP > Reassemble out-of-order segments";
-
 /// A part of the capture that could not be read.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct NotRead {
@@ -483,12 +480,7 @@ impl NotReadList<'_> {
             "Segments are out of order, and not all messages were read, on {which}",
             which = connections_to(count, first)
         );
-        let remedy = match self.state.capture.coverage.frontend {
-            Frontend::CommandLine => {
-                "kraftshark puts segments in order. Wireshark needs -o tcp.reassemble_out_of_order:TRUE"
-            }
-            Frontend::Gui => &format!("Turn on {REASSEMBLY_PREFERENCE}"),
-        };
+        let remedy = "Turn off Wireshark's preference tcp.check_checksum, or use kraftshark";
         self.push(NotReadReason::Undecoded, count, text, remedy);
     }
 

@@ -29,6 +29,15 @@ typedef struct {
 /* By their frames; NULL while there are none. */
 static wmem_tree_t *reordered_segments;
 
+static gboolean is_delivering;
+
+/* Whether TCP is dissecting a delivery, and not the payload of a segment. */
+gboolean
+kraft_is_delivering(void)
+{
+    return is_delivering;
+}
+
 void
 kraft_clear_reordered_segments(void)
 {
@@ -135,11 +144,15 @@ dissect_delivery(const kraft_delivery *delivery, conversation_t *conversation, t
     }
     if (delivery->is_reversed)
         reverse_direction(pinfo);
+    is_delivering = TRUE;
     TRY {
         reassemble(delivery, conversation, bytes, pinfo, tree);
     }
     CATCH_ALL {
         show_exception(bytes, pinfo, tree, EXCEPT_CODE, GET_MESSAGE);
+    }
+    FINALLY {
+        is_delivering = FALSE;
     }
     ENDTRY;
     if (delivery->is_reversed)
