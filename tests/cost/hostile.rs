@@ -20,6 +20,7 @@ const MAX_INSTRUCTIONS_PER_BYTE: u64 = 5_700;
 #[test]
 #[ignore = "slow"]
 fn no_hostile_records_exceed_the_instruction_bound() {
+    let mut failures = Vec::new();
     for worst in RECORDS {
         let capture = TrafficWriter::capture_of_size(SIZE / 10, worst.write);
         let payload = payload_of(&capture);
@@ -28,9 +29,12 @@ fn no_hostile_records_exceed_the_instruction_bound() {
             println!("{per_byte:6} instructions per byte: {command}, {}", worst.description);
             // `decode` prints up to 100,000 fields, however small its input is.
             let bound = MAX_INSTRUCTIONS_PER_BYTE * if command == "decode" { 2 } else { 1 };
-            assert!(per_byte <= bound, "{command}, {}: {per_byte}", worst.description);
+            if per_byte > bound {
+                failures.push(format!("{command}, {}: {per_byte}", worst.description));
+            }
         }
     }
+    assert!(failures.is_empty(), "{failures:#?}");
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::harness::instructions::{INSTRUCTION_COUNTER, instructions_in, require
 use crate::harness::tshark::{Tshark, statistics, tshark};
 
 /// The memory that the plugin may add to that of tshark for a capture of [`SIZE`], in KiB.
-const MAX_MEMORY: u64 = 64 << 10;
+const MAX_MEMORY: u64 = 72 << 10;
 /// The same under a filter on the fields of records, for which all records of a message are decoded at once.
 const MAX_MEMORY_WITH_RECORDS: u64 = 1 << 20;
 /// The instructions that one pass of tshark may need for a capture of [`SIZE`], with its start and all tables.

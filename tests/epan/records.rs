@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use kraft_testing::batches::{batch, record};
-use kraft_testing::bombs::log_batch;
+use kraft_testing::batches::{batch, batch_with_payload, record};
+use kraft_testing::bombs::{Framing, log_batch};
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::produce;
 use kraft_testing::worst_cases::TrafficWriter;
@@ -133,8 +133,11 @@ fn run_records(arguments: &[&str]) -> (Option<i32>, String, String) {
 
 #[test]
 fn both_passes_stop_at_the_same_record() {
-    let records: Vec<Vec<u8>> = (0..95_000).map(|delta| record(delta, b"")).collect();
-    let request = produce::request_with_batches(9, 1, "app", batch(0, 0, &records));
+    const ZSTD: i16 = 4;
+    // Each batch has a thousand records in about a hundred bytes, which is more than a message may have.
+    let records = Framing::Zstd.compress(&record(0, b"").repeat(1000));
+    let batches = batch_with_payload(0, ZSTD, 1000, &records).repeat(10);
+    let request = produce::request_with_batches(9, 1, "app", batches);
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(40_000, 9092);
     for segment in request.chunks(60_000) {
@@ -144,23 +147,11 @@ fn both_passes_stop_at_the_same_record() {
     let file = tshark().write("records-in-both-passes.pcap", &writer.finish());
 
     let [first, second] = ["-n", "-2"].map(|passes| {
-        let options = [
-            passes,
-            "-r",
-            &file,
-            "-Tfields",
-            "-Eoccurrence=l",
-            "-ekraft.record.offset_delta",
-        ];
-        tshark()
-            .output(&options)
-            .0
-            .trim()
-            .parse::<u32>()
-            .expect("one frame has records")
+        let (deltas, _) = tshark().output(&[passes, "-r", &file, "-Tfields", "-ekraft.record.offset_delta"]);
+        deltas.matches('0').count()
     });
     assert!(
-        first == second && (80_000..94_999).contains(&first),
+        first == second && (1000..10_000).contains(&first),
         "{first} and {second}"
     );
 }

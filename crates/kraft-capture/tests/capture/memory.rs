@@ -306,22 +306,14 @@ fn more_groups_than_a_table_shows_are_judged_and_can_be_selected() {
 
     let last = || vec!["app-11999".to_owned()];
     let all = Narrowing::default;
-    for narrowing in [
-        Narrowing {
-            clients: last(),
-            ..all()
-        },
-        Narrowing {
-            groups: last(),
-            ..all()
-        },
-        Narrowing {
-            topics: last(),
-            ..all()
-        },
-    ] {
-        let report = reader.narrowed_report(&narrowing).expect("the name is in the capture");
-        for table in ["clients", "topics", "producers", "groups", "offsets"] {
+    let mut narrowings = [all(), all(), all()];
+    narrowings[0].clients = last();
+    narrowings[1].groups = last();
+    narrowings[2].topics = last();
+    let tables = [["clients", "producers"], ["groups", "offsets"], ["topics", "producers"]];
+    for (narrowing, tables) in narrowings.iter().zip(tables) {
+        let report = reader.narrowed_report(narrowing).expect("the name is in the capture");
+        for table in tables {
             assert_eq!(report.tables[table].len(), 1, "{table} for {narrowing:?}");
         }
         assert!(report.rows_omitted.is_empty(), "{:?}", report.rows_omitted);

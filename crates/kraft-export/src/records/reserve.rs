@@ -34,6 +34,10 @@ impl DecompressionReserve {
         batch: &[u8],
         budget: &mut WorkBudget,
     ) -> Result<(), BatchError> {
+        // A message that has wasted its budget on records that nobody wanted gets no loan.
+        if budget.values == 0 {
+            return cursor.open(batch, budget);
+        }
         let lent_parts = self.0 / BYTES_PER_PART;
         let mut total = WorkBudget {
             bytes: budget.bytes.saturating_add(self.0),

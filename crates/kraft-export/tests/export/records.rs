@@ -201,7 +201,7 @@ fn unreadable_batches_are_reported_and_the_next_one_is_right() {
     const ZSTD: i16 = 4;
     let too_few_records = batch_with_payload(0, 0, 2, &record(0, b"a"));
     let not_gzip = batch_with_payload(2, GZIP, 1, b"no gzip");
-    let bomb = batch_with_payload(3, ZSTD, 1, &zstd_zeros(100 << 20));
+    let bomb = batch_with_payload(3, ZSTD, 1, &zstd_zeros(300 << 20));
     let mut session = Session::new();
     session.fetch(0, [too_few_records, not_gzip, bomb, batch_of(4, "b")].concat());
     let export = session.export();

@@ -331,7 +331,7 @@ pub(super) const PAIRS: &[Pair] = &[
             fetch_records(
                 scenario,
                 "orders",
-                batch_with_payload(5, 1, 1, &gzip(&record(0, &vec![0; 20 << 20]))),
+                batch_with_payload(5, 1, 1, &gzip(&record(0, &vec![0; 257 << 20]))),
             );
         },
         does_not_trigger: |scenario| {

@@ -58,12 +58,14 @@ fn a_batch_decompresses_up_to_the_size_limit() {
 #[test]
 #[ignore = "slow"]
 fn the_batches_of_a_message_share_one_budget() {
-    let bomb = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(1 << 20));
-    for count in [1, 2, 30] {
+    const BOMB: usize = 1 << 20;
+    let bomb = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(BOMB));
+    for count in [1, 30, 100] {
         let message = batches::fetch_response(b"t", &bomb.repeat(count));
         let tape = dissected(&message.bytes, message.response_to);
         let budget = limits::COMPRESSION_RATIO * message.bytes.len();
-        assert_eq!(tape.buffered_bytes(), budget, "{count}");
+        // zstd decompresses a frame whole or not at all.
+        assert_eq!(tape.buffered_bytes(), budget / BOMB * BOMB, "{count}");
         assert!(
             faults(&tape)
                 .iter()
@@ -334,6 +336,7 @@ fn the_buffers_of_a_message_are_limited() {
     for framing in FRAMINGS {
         let bomb = match framing {
             Framing::OldLz4 => continue,
+            Framing::Gzip => framing.compress(&vec![0; SIZE]),
             framing => framing.zeros(SIZE),
         };
         let one = batch_with_payload(0, framing.codec_id().into(), 1, &bomb);

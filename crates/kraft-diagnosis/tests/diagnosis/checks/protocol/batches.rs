@@ -105,7 +105,7 @@ fn the_last_batch_of_a_large_response_of_logs_is_checked() {
 
 #[test]
 fn partitions_share_one_budget_whose_end_only_verify_reports() {
-    let compressed = Framing::Zstd.compress(&record(0, &[0; 100_000]));
+    let compressed = Framing::Zstd.compress(&record(0, &vec![0; 1_000_000]));
     let bomb = batch_with_payload(1_000_000, 4, 1, &compressed);
     let verified = report_of_fetch(100, &bomb, |reader| reader.verify());
     let reasons: Vec<_> = verified
