@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::ops::Range;
 
 use hashlink::LinkedHashMap;
-use kraft_protocol::util::{NameKind, RedactableText, TextSink};
+use kraft_protocol::util::RedactableText;
 
 use super::cell::{Cell, Cells, keys};
 use super::entry::Entry;

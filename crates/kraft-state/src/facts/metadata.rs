@@ -182,14 +182,32 @@ impl BrokerList {
     }
 }
 
-/// The topics with partitions in a Metadata response, each with the number of its partitions.
-pub fn partition_counts(response: MetadataResponse, names: &NameTable) -> impl Iterator<Item = (Name, i32)> {
+/// The topics in a Metadata response that have a name and partitions.
+pub fn listed_topics(response: MetadataResponse, names: &NameTable) -> impl Iterator<Item = ListedTopic> {
     response.topics().filter_map(|topic| {
         let count = i32::try_from(topic.partitions().count())
             .ok()
             .filter(|count| *count > 0)?;
-        Some((names.intern(NameKind::Topic, topic.name()?), count))
+        let mut replicas = topic
+            .partitions()
+            .map(|partition| partition.replica_nodes().declared_len());
+        Some(ListedTopic {
+            name: names.intern(NameKind::Topic, topic.name()?),
+            partitions: count,
+            has_single_replicas: replicas.all(|count| count == Some(1)),
+        })
     })
+}
+
+/// A topic with partitions in a Metadata response.
+#[derive(Clone, Copy, Debug)]
+pub struct ListedTopic {
+    /// Its name.
+    pub name: Name,
+    /// The number of its partitions.
+    pub partitions: i32,
+    /// Whether none of them has a follower.
+    pub has_single_replicas: bool,
 }
 
 /// A summary of the partitions of a topic in a Metadata response.

@@ -62,8 +62,8 @@ pub(super) fn on_metadata_response(facts: &Facts, response: MetadataResponse, st
     count_bootstrap_attempt(facts, state);
     if facts.is_complete {
         record_cluster(facts, response, state);
-        for (topic, partitions) in Vec::from_iter(metadata::partition_counts(response, &state.names)) {
-            state.record_topic_size(topic, partitions, facts);
+        for topic in Vec::from_iter(metadata::listed_topics(response, &state.names)) {
+            state.record_topic_size(topic, facts);
         }
         record_isrs(facts, response, state);
     }

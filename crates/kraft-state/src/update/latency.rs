@@ -145,6 +145,13 @@ pub(super) fn find_slowest_follower(
     /// The number of partitions that are checked. A request has either a few large partitions, or many similar ones.
     const MAX_PARTITIONS: usize = 16;
 
+    let lacks_followers = partitions.iter().all(|partition| {
+        let target = partition.target(&state.names);
+        let size = target.and_then(|target| state.partitions.topic_sizes.get(&target.topic));
+        size.is_some_and(|size| size.has_single_replicas)
+    });
+    state.connection_mut(id).latency.outcome.lacks_followers = lacks_followers && !partitions.is_empty();
+
     let connection = state.connection(id);
     let Some(leader) = connection.server() else { return };
     let Some(acks) = state.latency.follower_acks.get(&leader.host) else {
@@ -203,7 +210,7 @@ pub(super) fn on_exchange_end(
         }),
         phase_before: phase_before(exchange, tracker, client_side),
         max_long_poll: max_long_poll(exchange, tracker, &fetch_config),
-        service_phase: service_phase(exchange),
+        service_phase: service_phase(exchange, &tracker.outcome),
     };
     let exchange_latency = tracker.account_exchange(&times);
     let finished = FinishedExchange {
@@ -332,10 +339,10 @@ fn max_long_poll(exchange: &Exchange<PendingRequest>, tracker: &LatencyTracker, 
 }
 
 /// The phase of the time in which the broker handles a request.
-fn service_phase(exchange: &Exchange<PendingRequest>) -> Phase {
+fn service_phase(exchange: &Exchange<PendingRequest>, outcome: &ResponseOutcome) -> Phase {
     let (api, _) = exchange.api;
     let is_acks_all = exchange.fact.info.produce().is_some_and(|produce| produce.is_acks_all);
-    if is_acks_all || REPLICATED_APIS.contains(&api) {
+    if (is_acks_all && !outcome.lacks_followers) || REPLICATED_APIS.contains(&api) {
         Phase::Replication
     } else if exchange.waits_for_group() {
         Phase::Rebalance

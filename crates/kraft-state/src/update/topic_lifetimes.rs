@@ -6,6 +6,7 @@
 use kraft_protocol::schema::messages::{DELETE_TOPICS_RESPONSE, METADATA_RESPONSE};
 use kraft_protocol::util::{Name, PduRef};
 
+use crate::facts::metadata::ListedTopic;
 use crate::facts::{ClientKey, Facts, TopicPartition};
 use crate::model::partition::lifetimes::DeletedTopic;
 use crate::model::partition::topic::{DELETED_TOPIC_ERRORS, TopicSize};
@@ -21,7 +22,8 @@ impl State {
     }
 
     /// Records the number of partitions of a topic in a Metadata `response`.
-    pub(super) fn record_topic_size(&mut self, topic: Name, partitions: i32, response: &Facts) {
+    pub(super) fn record_topic_size(&mut self, listed: ListedTopic, response: &Facts) {
+        let (topic, partitions) = (listed.name, listed.partitions);
         let known = self.partitions.topic_sizes.get(&topic).copied();
         let listed_in = known
             .filter(|known| known.partitions > partitions)
@@ -32,13 +34,16 @@ impl State {
         if shown_in.is_some_and(|shown_in| absent_at >= Some(&shown_in.time)) {
             self.record_recreation(topic, response.pdu_ref());
         }
-        if known.is_some_and(|known| known.partitions == partitions) {
+        let sizes = &mut self.partitions.topic_sizes;
+        if let Some(size) = sizes.peek_mut(&topic).filter(|size| size.partitions == partitions) {
+            size.has_single_replicas = listed.has_single_replicas;
             return;
         }
         let size = TopicSize {
             partitions,
             since: response.pdu_ref(),
             before: known.map(|known| known.partitions),
+            has_single_replicas: listed.has_single_replicas,
         };
         self.partitions.topic_sizes.insert(topic, size);
     }

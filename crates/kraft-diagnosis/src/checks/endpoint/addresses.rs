@@ -316,11 +316,7 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
     let keeps_asking = keeps_asking(context, client);
     let is_for_topic_or_group = || {
         let response = facts.message.cast::<MetadataResponse>();
-        response.is_none_or(|response| {
-            metadata::partition_counts(response, &context.state.names)
-                .next()
-                .is_some()
-        })
+        response.is_none_or(|response| metadata::listed_topics(response, &context.state.names).next().is_some())
     };
     let is_misdirected = is_own_host && is_for_topic_or_group();
     if !keeps_asking && !is_misdirected {

@@ -51,6 +51,8 @@ pub struct ResponseOutcome {
     pub(crate) commit: Option<CommitProgress>,
     /// The follower for which a Produce request had to wait.
     pub(crate) slowest_follower: Option<SlowestFollower>,
+    /// Whether a Produce request is known to have had no follower to wait for.
+    pub(crate) lacks_followers: bool,
 }
 
 /// Attributes the time of one connection to phases, one exchange after the other.

@@ -37,6 +37,8 @@ pub struct TopicSize {
     pub since: PduRef,
     /// The number before that response.
     pub before: Option<i32>,
+    /// Whether no partition had a follower in the last response.
+    pub has_single_replicas: bool,
 }
 
 impl TopicSize {
