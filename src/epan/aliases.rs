@@ -32,7 +32,7 @@ pub(super) enum AliasSource {
 /// Filter names, each with the origins of its values.
 type AliasTable = [(&'static str, &'static [AliasSource])];
 
-/// The everyday names of `packet-kafka.c`. `docs/fields.md` lists them.
+/// The everyday names of `packet-kafka.c`. `docs/reference/fields.md` lists them.
 const BUILTIN_NAMES: &AliasTable = &[
     ("kafka", &[AnyPdu]),
     ("kafka.len", &[Field("kraft.length")]),
@@ -249,7 +249,7 @@ extern "C" fn kraft_warn_of_unfilled_fields(protocol: c_int) {
         if !names.is_empty() {
             demand::warn(&format!(
                 "The KRaft plugin decodes this Kafka traffic, and does not fill {}. Use the kraft.* name that the \
-                 packet details or docs/fields.md show.",
+                 packet details or docs/reference/fields.md show.",
                 names.join(", ")
             ));
         }

@@ -60,12 +60,14 @@ fn the_pages_show_real_output() {
     assert!(mismatches.is_empty(), "{mismatches}");
 }
 
-/// Returns the Markdown files in the repository root and in `docs`.
+/// Returns the Markdown files in the repository root, in `docs` and in `captures`.
 fn pages() -> Vec<PathBuf> {
     let folders = [
         in_repository(""),
         in_repository("docs"),
         in_repository("docs/reference"),
+        in_repository("docs/development"),
+        in_repository("captures"),
     ];
     let files = folders.iter().flat_map(|folder| files(folder));
     files

@@ -238,9 +238,9 @@ fn decode_as_gives_port_9092_back() {
     assert!(shown(tshark(), &[]) != without);
 }
 
-/// Returns the `kafka.*` field names in the table of docs/fields.md.
+/// Returns the `kafka.*` field names in the table of docs/reference/fields.md.
 fn legacy_names() -> BTreeSet<String> {
-    let page = fs::read_to_string("docs/fields.md").expect("the page should exist");
+    let page = fs::read_to_string("docs/reference/fields.md").expect("the page should exist");
     let rows = page.lines().filter(|line| line.starts_with("| `kafka."));
     let names = rows
         .flat_map(|row| row.split('`'))

@@ -26,7 +26,7 @@ import org.apache.kafka.common.record.internal.SimpleRecord;
  * Prints a JSON line for records of every type and version in the internal topics: the bytes that Kafka's classes write for random
  * values, and what kafka-dump-log prints for them.
  *
- * <p>Run it with kafka-tools and its dependencies on the class path. docs/maintaining.md has the commands.
+ * <p>Run it with kafka-tools and its dependencies on the class path. docs/development/kafka-releases.md has the commands.
  */
 public final class CoordinatorRecords {
     private static final int RECORDS_PER_VERSION = 4;

@@ -4,8 +4,8 @@
 usage: update.py [--check] [--facts FILE] JAR...
 
 The jars must be from the same release: kafka-clients contains requests, responses and other data, kafka-metadata the records of
-the metadata log, and the jars of the three coordinators the records of the internal topics. docs/maintaining.md explains how to
-get them.
+the metadata log, and the jars of the three coordinators the records of the internal topics. docs/development/kafka-releases.md
+explains how to get them.
 
 The program adds versions that are not known yet. It keeps everything else: versions that the release has dropped, because older
 brokers use them, and names, because users filter by them. It prints what is new, and other differences. If the release contradicts

@@ -1,5 +1,5 @@
-//! The rules that have fired, with their own texts, for the tests and `docs/rules.md`. A report cannot provide this
-//! list: it has no lints, and a cause replaces the remedy of its symptom.
+//! The rules that have fired, with their own texts, for the tests and `docs/reference/rules.md`. A report cannot
+//! provide this list: it has no lints, and a cause replaces the remedy of its symptom.
 
 use std::collections::BTreeMap;
 

@@ -45,5 +45,7 @@ pub(crate) fn assert_is_filter_name(name: &str) {
         !expert_rules().any(|rule| is_expert(&rule.info)),
         "No message has {name}, because it is about a connection. Look for it in the report"
     );
-    panic!("{name:?} is no filter name of a message. docs/fields.md and docs/rules.md list all names");
+    panic!(
+        "{name:?} is no filter name of a message. docs/reference/fields.md and docs/reference/rules.md list all names"
+    );
 }

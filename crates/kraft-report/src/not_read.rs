@@ -14,7 +14,8 @@ use super::unnamed_topics;
 
 /// Confluent Server and others number their own APIs from here on.
 const FIRST_VENDOR_API_KEY: i16 = 10_000;
-const UPDATE_DEFINITIONS: &str = "Use a newer wireshark-kraft, or update its message definitions (docs/maintaining.md)";
+const UPDATE_DEFINITIONS: &str =
+    "Use a newer wireshark-kraft, or update its message definitions (docs/development/kafka-releases.md)";
 
 /// The place of `tcp.reassemble_out_of_order` in the GUI.
 const REASSEMBLY_PREFERENCE: &str = "Edit > Preferences > Protocols > TCP > Reassemble out-of-order segments";

@@ -25,7 +25,7 @@ const DECODER_CHECKS: [&str; 8] = [
     "wrong_header_version",
 ];
 
-/// The name of a finding, a symptom or a check, such as `duplicate_registration`. `docs/rules.md` lists them.
+/// The name of a finding, a symptom or a check, such as `duplicate_registration`. `docs/reference/rules.md` lists them.
 /// Dereferences to `str`.
 ///
 /// # Panics
@@ -115,7 +115,7 @@ impl PartialEq<str> for RuleName {
         };
         assert!(
             is_known,
-            "No {owner} has the rule {name:?}. docs/rules.md lists the names"
+            "No {owner} has the rule {name:?}. docs/reference/rules.md lists the names"
         );
         false
     }

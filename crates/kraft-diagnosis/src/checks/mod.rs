@@ -43,7 +43,7 @@ use crate::{
 /// The rules of one module of the checks.
 #[derive(Debug)]
 pub struct Subject {
-    /// The name of the module, which is also that of its tests and of its section in `docs/rules.md`.
+    /// The name of the module, which is also that of its tests and of its section in `docs/reference/rules.md`.
     pub name: &'static str,
     rules_by_file: &'static [&'static [&'static Rule]],
 }

@@ -39,7 +39,8 @@ pub(crate) use rules;
 pub struct Rule {
     /// The name, severity, group and summary.
     pub info: ExpertInfo,
-    /// When the rule fires, and when that may be harmless, as Markdown for `docs/rules.md`. Only a lint may have none.
+    /// When the rule fires, and when that may be harmless, as Markdown for `docs/reference/rules.md`. Only a lint may
+    /// have none.
     pub condition: &'static str,
     /// The role in the report.
     pub role: RuleRole,

@@ -1,4 +1,4 @@
-//! Generates the reference in `docs/rules.md` from the declarations of the rules and their test cases.
+//! Generates the reference in `docs/reference/rules.md` from the declarations of the rules and their test cases.
 //!
 //! `UPDATE_EXPECT=1 cargo test -p kraft-diagnosis docs` updates the page. Review the changes before you commit them.
 
@@ -20,7 +20,7 @@ use kraft_testing::scenes::protocol::report_of;
 use crate::checks::example::{Example, ExampleSource};
 use crate::checks::{examples, pairs};
 
-const PAGE: &str = "docs/rules.md";
+const PAGE: &str = "docs/reference/rules.md";
 /// The end of the introduction, which is written by hand.
 const MARKER: &str = "<!-- crates/kraft-diagnosis/tests/diagnosis/docs.rs generates the rest of this page -->\n";
 
@@ -128,7 +128,7 @@ fn write_rule(rule: &Rule, out: &mut String) {
         details.push(format!("Filter: `{}`.", filter(&rule.info)));
     }
     if let Some(ExampleSource::Capture(path)) = example.map(|example| &example.source) {
-        details.push(format!("Capture: [{}](../{path}).", name(Path::new(path))));
+        details.push(format!("Capture: [{}](../../{path}).", name(Path::new(path))));
         if let Some(other) = reported_under(rule, path) {
             details.push(format!("Its report has this under [`{other}`](#{other})."));
         }

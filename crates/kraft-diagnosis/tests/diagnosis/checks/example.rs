@@ -1,4 +1,4 @@
-//! An example of a rule: a capture or a scenario in which it fires. `docs/rules.md` quotes its words.
+//! An example of a rule: a capture or a scenario in which it fires. `docs/reference/rules.md` quotes its words.
 
 use std::collections::BTreeMap;
 use std::path::Path;
