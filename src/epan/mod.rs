@@ -2,7 +2,7 @@
 //! painting (showing a tape in Wireshark).
 //!
 //! The C part is in the folder `c`. It starts in `register.c`, and `parts.h` says what the other files do.
-//! CONTRIBUTING.md lists the places that depend on epan's internals, under "Add a Wireshark version".
+//! `docs/development/wireshark-versions.md` lists the places that depend on epan's internals.
 //!
 //! Errors never cross the boundary between the languages. Each function that C calls catches panics, with
 //! `with_plugin`, `with_session` or `catch_panic`. Each function that Rust calls catches epan's exceptions, unless it has none.
