@@ -307,9 +307,9 @@ name_if_absent() {
 show_next_steps() {
     step "Next steps"
     cat <<'END'
-    Capture your own:    sudo tcpdump -i any -s 0 -w kraft.pcap 'icmp or icmp6 or port 53 or (tcp and not port 22)'
-    Diagnose it:         kraftshark kraft.pcap
-    For a ticket:        kraftshark --html --mask kraft.pcap > kraft.html
+    Capture your own:    sudo tcpdump -i any -w kafka.pcap 'icmp or icmp6 or port 53 or (tcp and not port 22)'
+    Diagnose it:         kraftshark kafka.pcap
+    For a ticket:        kraftshark --html --mask kafka.pcap > kafka.html
     More:                README.md, man kraftshark
 END
     name_if_absent tcpdump "to capture"

@@ -178,6 +178,8 @@ fn part_of(text: &RedactableText, part: Range<usize>) -> RedactableText {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::util::{NameKind, TextSink};
+
     use super::*;
 
     const LOCATOR: FrameLocator =
