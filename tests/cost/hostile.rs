@@ -4,6 +4,7 @@
 use std::fs;
 use std::process::{Command, Output};
 
+use kraft_protocol::util::limits;
 use kraft_testing::corpus::sample;
 use kraft_testing::floods;
 use kraft_testing::floods::FLOODS;
@@ -27,8 +28,13 @@ fn no_hostile_records_exceed_the_instruction_bound() {
         for (command, input) in [("--verify", &capture), ("records", &capture), ("decode", &payload)] {
             let per_byte = instructions_of(command, input).0 / input.len() as u64;
             println!("{per_byte:6} instructions per byte: {command}, {}", worst.description);
-            // `decode` prints up to 100,000 fields, however small its input is.
-            let bound = MAX_INSTRUCTIONS_PER_BYTE * if command == "decode" { 2 } else { 1 };
+            let bound = match command {
+                // It prints up to 100,000 fields, however small its input is.
+                "decode" => 2 * MAX_INSTRUCTIONS_PER_BYTE,
+                // Once in a capture, it may decompress the largest batch in vain.
+                "records" => MAX_INSTRUCTIONS_PER_BYTE + (3 * limits::SHOWN_RECORD_BYTES / input.len()) as u64,
+                _ => MAX_INSTRUCTIONS_PER_BYTE,
+            };
             if per_byte > bound {
                 failures.push(format!("{command}, {}: {per_byte}", worst.description));
             }

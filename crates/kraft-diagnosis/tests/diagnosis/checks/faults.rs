@@ -343,7 +343,7 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "Responses[0].Partitions[0].Records.RecordBatch.Records[1]",
         evidence_frame: None,
-        text: "only the first 10666176 decompressed bytes are shown",
+        text: "only the first 268434965 decompressed bytes are shown",
     },
     Pair {
         rule: "unknown_record",

@@ -64,8 +64,9 @@ fn the_batches_of_a_message_share_one_budget() {
         let message = batches::fetch_response(b"t", &bomb.repeat(count));
         let tape = dissected(&message.bytes, message.response_to);
         let budget = limits::COMPRESSION_RATIO * message.bytes.len();
-        // zstd decompresses a frame whole or not at all.
-        assert_eq!(tape.buffered_bytes(), budget / BOMB * BOMB, "{count}");
+        // The last batch may not use all that is left.
+        let unused = budget.checked_sub(tape.buffered_bytes());
+        assert!(unused.is_some_and(|unused| unused < BOMB), "{count}: {unused:?}");
         assert!(
             faults(&tape)
                 .iter()
