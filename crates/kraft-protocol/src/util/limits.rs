@@ -70,7 +70,7 @@ limits! {
     "Messages" {
         // The default of Kafka's `socket.request.max.bytes`.
         MESSAGE_BYTES: u32 = 100 << 20, Bytes,
-            "a message, unless you raise it in Wireshark's preferences", "its size counts as invalid";
+            "a message; Wireshark has a preference for it", "its size counts as invalid";
         MESSAGE_VALUES: usize = 64_000_000, Count,
             "the decoded values of a message, of which a partition in Metadata has about 27 and a record 12",
             "the rest is not decoded";
@@ -105,13 +105,13 @@ limits! {
         // A registry with 100,000 versions of schemas has a response of about 300 MB.
         SCHEMA_FILE_BYTES: u64 = 1 << 30, Bytes, "a file with schemas", "it is refused";
         // The folder may be a home directory.
-        SCHEMA_FOLDER_ENTRIES: usize = 500_000, Count, "the files in a folder with schemas", "it is refused";
+        SCHEMA_FOLDER_ENTRIES: usize = 500_000, Count, "the files in a folder with schemas", "the others are not read";
     }
 
     "The diagnosis" {
         PARTITIONS: usize = 2_000_000, Count,
             "partitions, and pairs of a partition and a client or group", "healthy ones are evicted first";
-        PARTICIPANTS: usize = 250_000, Count, "clients, groups and topics, each", "healthy ones are evicted first";
+        PARTICIPANTS: usize = 250_000, Count, "clients, groups and topics, each", "healthy clients and groups go first";
         GROUP_MEMBERS: usize = 20_000, Count, "the members of a group", "the oldest are evicted";
         DEPARTED: usize = 2_000, Count,
             "healthy clients that have left, and empty groups, each",
