@@ -125,12 +125,12 @@ class TheTable(InFolder):
         return "--new", self.folder, "--no-peers"
 
     def test_a_row_has_its_output_and_its_peers(self):
-        row = self.benchmark("^avro: records --schemas", status=0)
+        row = self.benchmark("^avro: records --schemas$", status=0)
         self.assertEqual(row["lines out"], str(RECORDS["avro"]))
         self.assertRegex(row["times the peer"], r"^[\d.]+ fastavro, [\d.]+ no schemas$")
 
     def test_a_missing_peer_is_named(self):
-        self.assertIn("kafka-dump-log MISSING", self.benchmark("^json: records", status=0)["times the peer"])
+        self.assertIn("kafka-dump-log MISSING", self.benchmark("^json: records$", status=0)["times the peer"])
 
     def test_other_output_is_an_error(self):
         row = self.benchmark("^small: records$", *self.new_build(f'"{KRAFTSHARK}" "$@" | tail -n 1'), status=1)

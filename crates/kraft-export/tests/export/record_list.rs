@@ -61,12 +61,14 @@ fn retry_and_deliveries() -> Vec<u8> {
 #[test]
 fn attempts_and_deliveries_are_in_the_order_of_time_with_their_delays() {
     let list = list_of(Reader::new().stream("", &retry_and_deliveries()[..]));
+    // Without the bars, `expect!` would take the padding of the frame numbers for indentation.
+    let list = String::from_iter(list.lines().map(|line| format!("|{line}\n")));
     expect![[r#"
-             6  22:13:20.006  app@10.20.0.1  produce  orders-0  no offset  4 B    NOT_ENOUGH_REPLICAS  -         key order-17  value paid
-             8  22:13:20.108  app@10.20.0.1  produce  orders-0  offset 7   4 B    ok                   +102 ms   key order-17  value paid
-            13  22:13:20.113  @10.20.0.3     fetch    orders-0  offset 7   4 B    ok                   +107 ms   key order-17  value paid
-            16  22:13:22.116  @10.20.0.3     fetch    orders-0  offset 7   4 B    ok                   +2.110 s  key order-17  value paid
-            16  22:13:22.116  @10.20.0.3     fetch    orders-0  offset 8   4 B    ok                   +2.110 s  key order-17  value paid
+        |     6  22:13:20.006  app@10.20.0.1  produce  orders-0  no offset  4 B    NOT_ENOUGH_REPLICAS  -         key order-17  value paid
+        |     8  22:13:20.108  app@10.20.0.1  produce  orders-0  offset 7   4 B    ok                   +102 ms   key order-17  value paid
+        |    13  22:13:20.113  @10.20.0.3     fetch    orders-0  offset 7   4 B    ok                   +107 ms   key order-17  value paid
+        |    16  22:13:22.116  @10.20.0.3     fetch    orders-0  offset 7   4 B    ok                   +2.110 s  key order-17  value paid
+        |    16  22:13:22.116  @10.20.0.3     fetch    orders-0  offset 8   4 B    ok                   +2.110 s  key order-17  value paid
     "#]].assert_eq(&list);
 }
 
