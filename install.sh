@@ -42,7 +42,8 @@ Usage: ./install.sh [--no-plugin | --test [--checked [NAME]...] | --package | --
   --uninstall   remove the plugin, the profile and the command
   --help        show this help
 
-The first four install missing build tools, after asking. Only that needs sudo.
+The first four install missing build tools, after asking. Only that needs sudo. If the distribution's Rust is too old,
+they install nothing, and tell you how to get a newer one.
 
 If you run the script as a normal user, it installs for you alone: kraftshark, its manual page and its shell completions go to
 ~/.local. As root, it installs for all users, because Wireshark ignores personal plugins when root runs it: they go to /usr/local.
@@ -375,6 +376,7 @@ install_both() {
 }
 
 install_what_fits() {
+    require_obtainable cargo # without it, not even kraftshark can be built
     find_obstacle
     if [[ -z $obstacle ]]; then
         install_both

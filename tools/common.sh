@@ -63,6 +63,12 @@ with_cargo() {
     as_builder env PATH="${cargo%/*}:$PATH" "${settings[@]}" "$@"
 }
 
+# The folder of the toolchain that `cargo` belongs to.
+rust_sysroot() { with_cargo rustc --print sysroot; }
+
+# A line of `rustc --version --verbose`, such as `host`.
+rustc_property() { with_cargo rustc --version --verbose | sed -n "s/^$1: //p"; }
+
 # Runs cargo with the given arguments. If it fails, stops with the given message.
 run_cargo() {
     local message=$1 locked
@@ -89,6 +95,8 @@ release() { sed -nE 's/^version *= *"(.*)"/\1/p' Cargo.toml; }
 cargo_reproducibly() {
     local builder=("${builder[@]}") flags next=$'\x1f' # cargo's separator for flags that contain spaces
     flags="--remap-path-prefix=$PWD=.$next--remap-path-prefix=$(cargo_home)=cargo$next-Clink-arg=-Wl,--build-id=none"
+    # If the source of the standard library is installed, rustc would use its path instead of this one.
+    flags+="$next--remap-path-prefix=$(rust_sysroot)/lib/rustlib/src/rust=/rustc/$(rustc_property commit-hash)"
     flags+=${rustc_flag:+$next$rustc_flag}${profile_flag:+$next$profile_flag}${lto_flag:+$next$lto_flag}
     builder+=(env "CARGO_ENCODED_RUSTFLAGS=$flags")
     run_cargo "The build failed" "$1" --release --target-dir "${@:2}"

@@ -2,6 +2,7 @@
 # shellcheck shell=bash
 
 readonly OLDEST_WIRESHARK=4.0 NEWEST_WIRESHARK=4.6 # the minor versions that were tested
+readonly OLDEST_JAVA=25
 readonly FOR_COMMAND=(compiler certificates cargo)
 readonly FOR_PLUGIN=(tshark pkg-config headers libclang)
 readonly TO_BUILD=("${FOR_PLUGIN[@]}" "${FOR_COMMAND[@]}")
@@ -18,7 +19,7 @@ headers      | Wireshark's development headers          | libwireshark-dev libgl
 libclang     | libclang and its headers                 | clang                           | clang-devel                 | clang
 compiler     | a C compiler and the C library's headers | gcc libc6-dev                   | gcc glibc-devel             | gcc
 pkg-config   | pkg-config                               | pkg-config                      | pkgconf-pkg-config          | pkgconf
-cargo        | cargo $(oldest_rust) or newer                      | cargo                           | cargo                       | rust
+cargo        | Rust $(oldest_rust) or newer                      | cargo                           | cargo                       | rust
 certificates | CA certificates (to download crates)     | ca-certificates                 | ca-certificates             | ca-certificates
 setpriv      | setpriv (to run tests as non-root)       | util-linux                      | util-linux                  | util-linux
 valgrind     | valgrind (to count instructions)         | valgrind                        | valgrind                    | valgrind
@@ -28,8 +29,8 @@ jq           | jq (to run examples in the docs)         | jq                    
 git          | git (to test cargo install --git)        | git                             | git                         | git
 codespell    | codespell (to check the spelling)        | codespell                       | codespell                   | codespell
 shellcheck   | ShellCheck (to check shell scripts)      | shellcheck                      | ShellCheck                  | shellcheck
-java         | Java (to test the Spark job)             | default-jre-headless            | java-headless               | jre-openjdk-headless
-venv         | Python with venv (for ruff and PySpark)  | python3-venv                    | python3                     | python
+java         | Java $OLDEST_JAVA or newer (for Spark)             | openjdk-$OLDEST_JAVA-jre-headless         | java-$OLDEST_JAVA-openjdk-headless    | jre-openjdk-headless
+venv         | Python $(oldest_python) or newer, with venv          | python3-venv                    | python3                     | python
 chromium     | Chromium (to test the web page)          | chromium                        | chromium                    | chromium
 wireshark    | Wireshark (to test its window)           | wireshark                       | wireshark                   | wireshark-qt
 Xvfb         | Xvfb (to test the window)                | xvfb                            | xorg-x11-server-Xvfb        | xorg-server-xvfb
@@ -41,7 +42,6 @@ dpkg-dev     | Debian's packaging tools                 | dpkg-dev              
 glib         | GLib's development files                 | libglib2.0-dev                  |                             |
 mingw        | MinGW for the UCRT (Debian 13 has it)    | gcc-mingw-w64-ucrt64            |                             |
 dlltool      | dlltool (rustc calls it for Windows)     | binutils-mingw-w64-x86-64       |                             |
-rust-src     | the source of Rust's standard library    | rust-src                        |                             |
 zip          | zip                                      | zip                             | zip                         | zip
 END
 }
@@ -58,6 +58,7 @@ headers_version() { pkg-config --modversion wireshark; }
 minor_of() { cut -d. -f1,2 <<<"$1"; }
 at_least() { [[ -n $1 ]] && printf '%s\n' "$2" "$1" | sort -V -c 2>/dev/null; }
 oldest_rust() { sed -nE 's/^rust-version *= *"(.*)"/\1/p' Cargo.toml; }
+oldest_python() { cat .python-version; }
 
 # The first cargo that is new enough, in PATH, in rustup's folder (which is not always in PATH), or in one of Ubuntu's for each version.
 find_cargo() {
@@ -77,12 +78,12 @@ has_headers() { pkg-config --exists wireshark 2>/dev/null; }
 has_compiler() { cc -x c -o "$scratch/program" - <<<'int main(void) { return 0; }' 2>/dev/null; }
 has_cargo() { find_cargo >/dev/null; }
 has_certificates() { [[ -n ${SSL_CERT_FILE:-}${CARGO_HTTP_CAINFO:-} ]] || compgen -G '/etc/ssl/certs/*' >/dev/null; }
-has_venv() { python3 -c 'import ensurepip' 2>/dev/null; }
+has_venv() { at_least "$(version_of python3)" "$(oldest_python)" && python3 -c 'import ensurepip' 2>/dev/null; }
+has_java() { at_least "$(version_of "${JAVA_HOME:+$JAVA_HOME/bin/}java")" "$OLDEST_JAVA"; }
 has_dpkg-dev() { type -P dpkg-gencontrol >/dev/null; }
 has_glib() { pkg-config --exists glib-2.0 2>/dev/null; }
 has_mingw() { type -P x86_64-w64-mingw32ucrt-gcc >/dev/null; }
 has_dlltool() { type -P x86_64-w64-mingw32-dlltool >/dev/null; }
-has_rust-src() { [[ -d $(rustc --print sysroot 2>/dev/null)/lib/rustlib/src/rust/library ]]; }
 
 # Looks where bindgen looks. bindgen also needs clang's own headers, not only the library.
 has_libclang() {
@@ -150,16 +151,32 @@ offered_version() {
     esac || true
 }
 
-# The normal cargo can be too old. Then this is the newer one that Debian has for building browsers, or Ubuntu beside the normal one.
-cargo_of_apt() {
-    local package
-    for package in cargo cargo-web "cargo-$(oldest_rust)"; do
-        if at_least "$(offered_by_apt "$package")" "$(oldest_rust)"; then echo "$package" && return; fi
-    done
-    die "This distribution's Rust is older than $(oldest_rust). Install Rust with rustup (https://rustup.rs; no root needed), then try again."
+# Stops unless the package manager offers a need in a version: `require_offered NEED VERSION WHAT_TO_DO_INSTEAD`
+require_offered() {
+    local offered=''
+    if [[ $(package_manager) == apt ]]; then refresh_lists; fi
+    if [[ -n $(package_manager) ]]; then offered=$(offered_version "$1"); fi
+    at_least "$offered" "$2" || die "This needs $(cell_of "$1" 'what it is')${offered:+, but this distribution offers $offered}.
+$3, then try again."
 }
 
-packages_of() { if [[ "$1 $2" == 'cargo apt' ]]; then cargo_of_apt; else cell_of "$1" "$2"; fi; }
+has_rustup() { type -P rustup >/dev/null || [[ -x $(cargo_home)/bin/rustup ]]; }
+
+# The Rust, Python and Java of many distributions are too old. If one of these needs is missing and no package would help,
+# this stops with an instruction. It installs nothing.
+require_obtainable() {
+    local need
+    for need in $(missing_of "$@"); do
+        case $need in
+        cargo)
+            ! has_rustup || die "This needs Rust $(oldest_rust) or newer. Run 'rustup update stable' and 'rustup default stable', then try again."
+            require_offered cargo "$(oldest_rust)" "Install Rust with rustup (https://rustup.rs; no root needed)"
+            ;;
+        venv) require_offered venv "$(oldest_python)" "Install it, for example with uv or pyenv, put its python3 first in PATH" ;;
+        java) require_offered java "$OLDEST_JAVA" "Install it, for example from https://adoptium.net, set JAVA_HOME" ;;
+        esac
+    done
+}
 
 # The package managers show what they will install and prompt for confirmation, unless the run is non-interactive.
 install_packages() {
@@ -174,13 +191,10 @@ install_packages() {
 
 install_needs() {
     local manager need packages=''
-    if [[ " $* " == *' cargo '* ]] && type -P rustup >/dev/null; then
-        die "Building needs Rust $(oldest_rust) or newer. Run 'rustup default stable' and 'rustup update', then try again."
-    fi
     manager=$(package_manager)
     [[ -n $manager ]] || die "This script can install packages only with apt, dnf and pacman. Install what is missing, then try again."
     if [[ $manager == apt ]]; then refresh_lists; fi
-    for need; do packages+=" $(packages_of "$need" "$manager")"; done
+    for need; do packages+=" $(cell_of "$need" "$manager")"; done
     # shellcheck disable=SC2086 # names of packages are words
     install_packages "$manager" $packages
     hash -r
@@ -233,19 +247,22 @@ kraftshark needs no Wireshark. To install it: ./install.sh --no-plugin
 To test it, install pytest, and run: cargo test --no-default-features --features cli"
 }
 
-# Installs those of the given needs that are missing. Sets `cargo` to the cargo to use.
+# Installs those of the given needs that are missing. If cargo is one of them, sets `cargo` to the one to use.
 provide() {
     local missing need
     step "Checking requirements"
     [[ -w $HOME ]] || die "Your home directory $HOME is not writable. Set HOME to a writable directory, then try again."
+    require_obtainable "$@"
     if [[ " $* " == *' tshark '* ]]; then require_wireshark; fi
     mapfile -t missing < <(missing_of "$@")
     if ((${#missing[@]} > 0)); then
         for need in "${missing[@]}"; do say "missing: $(cell_of "$need" 'what it is')"; done
         install_needs "${missing[@]}"
     fi
-    cargo=$(find_cargo)
-    say "cargo $(version_of "$cargo") ($cargo)"
+    if [[ " $* " == *' cargo '* ]]; then
+        cargo=$(find_cargo)
+        say "cargo $(version_of "$cargo") ($cargo)"
+    fi
     if [[ " $* " == *' tshark '* ]]; then
         say "Wireshark $(version_of tshark), headers $(headers_version)"
         warn_if_untested

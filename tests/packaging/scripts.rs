@@ -13,7 +13,6 @@ const AWKWARD_NAME: &str = r#"O'Neil / R&D \1 "[x]" = ü"#;
 #[test]
 fn without_root_the_required_commands_are_printed() {
     let no_root = "package_manager() { echo apt; }; may_be_root() { false; }; PATH=/usr/bin:/bin";
-    let old_rust = "offered_by_apt() { if [[ $1 == cargo ]]; then echo 0.66.0; else echo 1.85.0; fi; }";
 
     let output = install_error(&format!("{no_root}; has_lists() {{ false; }}; install_needs cargo"));
     assert!(
@@ -22,10 +21,10 @@ fn without_root_the_required_commands_are_printed() {
     );
 
     let output = install_error(&format!(
-        "{no_root}; has_lists() {{ :; }}; {old_rust}; install_needs cargo certificates"
+        "{no_root}; has_lists() {{ :; }}; install_needs cargo certificates"
     ));
     assert!(
-        output.contains("    env ") && output.contains(" cargo-web ca-certificates\n"),
+        output.contains("    env ") && output.contains(" cargo ca-certificates\n"),
         "{output}"
     );
 }
@@ -79,6 +78,52 @@ fn without_a_fitting_wireshark_only_the_command_is_installed() {
         assert!(!stdout.contains("PACKAGES"), "{stdout}");
         assert!(String::from_utf8_lossy(&run.stderr).contains(reason), "{run:?}");
     }
+}
+
+#[test]
+fn nothing_is_installed_if_the_distribution_has_an_old_rust() {
+    let no_rust = "has_cargo() { false; }; has_rustup() { false; }";
+    let cases = [
+        (
+            "apt",
+            "apt-cache() { echo '  Candidate: 1.85.1+dfsg1-1'; }",
+            "offers 1.85.1.",
+        ),
+        ("dnf", "dnf() { echo 1.99.0; }", "offers 1.99.0."),
+        (
+            "pacman",
+            "pacman() { echo 'Version    : 1:1.99.1-1'; }",
+            "offers 1.99.1.",
+        ),
+        ("", ":", "or newer.\n"),
+    ];
+    for (manager, offer, reason) in cases {
+        for option in ["", "--no-plugin", "--test"] {
+            let stubs = format!("{DRY_RUN} {no_rust}; package_manager() {{ echo {manager}; }}; {offer}");
+            let run = in_script("install.sh", &format!("{stubs}; main {option}"));
+
+            let stderr = String::from_utf8_lossy(&run.stderr);
+            assert_eq!(run.status.code(), Some(1), "{run:?}");
+            assert!(stderr.contains(reason), "{stderr}");
+            assert_eq!(stderr.matches("https://rustup.rs").count(), 1, "{stderr}");
+            assert!(!String::from_utf8_lossy(&run.stdout).contains("PACKAGES"), "{run:?}");
+        }
+    }
+}
+
+#[test]
+fn a_new_enough_rust_of_the_distribution_is_accepted() {
+    let stubs = "has_cargo() { false; }; has_rustup() { false; }; package_manager() { echo dnf; }";
+    let offer = concat!("dnf() { echo 1.99.0; echo ", env!("CARGO_PKG_RUST_VERSION"), ".0; }");
+    let run = in_script("install.sh", &format!("{stubs}; {offer}; require_obtainable cargo"));
+    assert!(run.status.success(), "{run:?}");
+}
+
+#[test]
+fn a_user_of_rustup_is_told_to_update_an_old_rust() {
+    let stubs = "version_of() { echo 1.99.0; }; has_rustup() { :; }";
+    let output = install_error(&format!("{DRY_RUN} {stubs}; main"));
+    assert!(output.contains("'rustup update stable'"), "{output}");
 }
 
 #[test]
@@ -291,7 +336,10 @@ fn a_warning_is_printed_if_the_new_command_is_not_first_in_path() {
 fn all_users_can_read_the_profile_of_a_root_with_umask_077() {
     let clone = empty_folder("umask");
     let copied = Command::new("sh")
-        .args(["-c", r#"umask 077 && cp -R Cargo.toml install.sh tools packaging "$0""#])
+        .args([
+            "-c",
+            r#"umask 077 && cp -R .python-version Cargo.toml install.sh tools packaging "$0""#,
+        ])
         .arg(&clone)
         .current_dir(in_repository(""))
         .status();

@@ -83,7 +83,7 @@ class WithoutSpark(InFolder):
 
     def test_says_that_java_is_missing_or_old(self):
         self.assertIn("java is missing", self.start("x", status=2, JAVA_HOME=str(self.folder)).stderr)
-        script(self.bin / "java", "#!/bin/sh\necho 'openjdk version \"11.0.2\" 2019-01-15' >&2")
+        script(self.bin / "java", "#!/bin/sh\necho 'openjdk version \"21.0.2\" 2024-01-16' >&2")
         self.assertIn("java is too old", self.start("x", status=2, JAVA_HOME=str(self.folder)).stderr)
 
 
