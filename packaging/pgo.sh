@@ -37,8 +37,9 @@ train() {
     local profile=$1 results=$2 merger
     local -x LLVM_PROFILE_FILE=$scratch/counts/%m.profraw
     shift 2
-    merger=llvm-profdata-$("${cargo%/*}/rustc" --version --verbose | sed -nE 's/^LLVM version: ([0-9]+).*/\1/p')
-    type -P "$merger" >/dev/null || die "Training a profile needs $merger. Install the package ${merger/-profdata/}."
+    # It must be from the LLVM version of rustc, which is newer than those of Debian's releases.
+    merger=$(rust_sysroot)/lib/rustlib/$(rustc_property host)/bin/llvm-profdata
+    [[ -x $merger ]] || die "Training a profile needs llvm-profdata. Run: rustup component add llvm-tools"
     profile_flag=-Cprofile-generate "$@"
 
     step "Training the profile (this takes a few minutes)"

@@ -1,14 +1,13 @@
 # Debian chroots, one for each version of Wireshark that Debian has. Only the tests use them: .ci/matrix
-# sources this file from the top of the checkout, calls `open_folder`, and then `each_version`.
+# sources this file from the top of the checkout, calls `find_toolchain` and `open_folder`, and then `each_version`.
 # shellcheck shell=bash
 
-# For each Wireshark version: the release that has it, the package there with a new enough cargo, and whether Windows
-# is compared with it.
+# For each Wireshark version: the release that has it, and whether Windows is compared with it.
 versions_table() {
     cat <<'END'
-4.0 bookworm cargo-web
-4.4 trixie   cargo      windows
-4.6 sid      cargo      windows
+4.0 bookworm
+4.4 trixie   windows
+4.6 sid      windows
 END
 }
 
@@ -18,10 +17,22 @@ readonly PACKAGES=(
 )
 readonly HOME_THERE=/srv/kraft # our folder, as seen inside a chroot
 readonly SOURCE=$HOME_THERE/source
+readonly RUST_THERE=$HOME_THERE/rust # Debian's Rust is too old, so this machine's toolchain is mounted here
 
 # Exits unless a folder is empty or does not exist.
 require_empty() {
     [[ ! -e $1 || -z $(ls -A -- "$1/" 2>&1) ]] || { echo "$1 is not an empty folder. Name another one." >&2 && exit 1; }
+}
+
+# Sets `toolchain` to the folder of this machine's Rust. That of a distribution is spread over /usr, and would not run in a chroot.
+# common.sh gets its own shell, because it uses some of this file's names.
+# shellcheck disable=SC2016 # the inner shell expands these
+find_toolchain() {
+    toolchain=$(bash -euc '
+        source tools/common.sh
+        cargo=$(find_cargo) && toolchain=$(rust_sysroot) && [[ -f $toolchain/lib/rustlib/components ]] ||
+            die "The chroots need Rust $(oldest_rust) or newer from rustup (https://rustup.rs)."
+        echo "$toolchain"')
 }
 
 # Prepares the folder for chroots and logs, and the environment of programs in them. Sets `folder` and `environment`.
@@ -75,20 +86,24 @@ fail_with() {
 
 # --- Chroots ---------------------------------------------------------------------------------------------------------
 
-# Runs a command in a chroot with /proc and /dev. The mounts end with the command. Some programs, such as PowerShell, need / to be one.
+# Runs a command in a chroot with /proc, /dev and Rust. The mounts end with the command. Some programs, such as PowerShell, need / to be one.
 # shellcheck disable=SC2016 # the inner shell expands these
 in_root() {
     unshare --mount -- bash -euc '
+        toolchain=$1 rust_there=$2
+        shift 2
         mount --bind "$1" "$1"
         mount --bind /proc "$1/proc"
         mount --rbind /dev "$1/dev"
-        exec chroot "$@"' bash "$@"
+        mkdir -p "$1$rust_there"
+        mount --bind --read-only "$toolchain" "$1$rust_there"
+        exec chroot "$@"' bash "$toolchain" "$RUST_THERE" "$@"
 }
 
 # The environment variables for programs in a chroot: settings of the network and of cargo, and the maintainer of packages.
 lent_environment() {
     local name
-    printf '%s\n' HOME=/root LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin \
+    printf '%s\n' HOME=/root LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive PATH="$RUST_THERE/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
         CARGO_HOME="$HOME_THERE/cargo" KRAFT_SWEEP=few KRAFT_WERROR=1
     # The timestamp of the package. The copy of the checkout has no git history, so it cannot find out itself.
     git -c safe.directory="$PWD" log -1 --format=SOURCE_DATE_EPOCH=%ct 2>/dev/null || true
@@ -164,20 +179,20 @@ provide_there() {
 }
 
 make_root() {
-    local suite=$1 cargo=$2
+    local suite=$1
     ((EUID == 0)) || fail_with "root is needed to create the chroot" || return
     type -P debootstrap >/dev/null || attempt "installing debootstrap" install_debootstrap || return
     if ! is_bootstrapped "$root"; then
         attempt "creating a chroot with $suite" bootstrap "$root" "$suite" || return
     fi
     attempt "copying network settings" lend_network "$root" || return
-    provide_there "Wireshark and build tools" "${PACKAGES[@]}" "$cargo"
+    provide_there "Wireshark and build tools" "${PACKAGES[@]}"
 }
 
 # Prepares the chroot of a version, with a copy of the checkout. Sets `root`.
 settle() {
     root=$folder/$1
-    make_root "$@" || return
+    make_root "$1" || return
     has_wireshark || fail_with "$1 has Wireshark $(version_of tshark --version)" || return
     attempt "removing files of an interrupted run" clear_root || return
     attempt "copying the checkout" copy_checkout "$root$SOURCE" || return

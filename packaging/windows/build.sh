@@ -33,6 +33,8 @@ import_library() {
 
 prepare_cross_compiler() {
     local source part
+    source=$(rust_sysroot)/lib/rustlib/src/rust/library
+    [[ -d $source ]] || die "The source of Rust's standard library is missing. Run: rustup component add rust-src"
     export CARGO_TARGET_X86_64_PC_WINDOWS_GNU_LINKER=$MINGW-gcc
     export CC_x86_64_pc_windows_gnu=$MINGW-gcc AR_x86_64_pc_windows_gnu=$MINGW-ar
     export BINDGEN_EXTRA_CLANG_ARGS_x86_64_pc_windows_gnu='-isystem /usr/share/mingw-w64/include -D_UCRT'
@@ -41,11 +43,10 @@ prepare_cross_compiler() {
     nm --dynamic --defined-only "$(cc -print-file-name=libglib-2.0.so)" | awk '$2 == "T" { print $3 }' |
         import_library glib-2.0 glib-2.0-0.dll
 
-    # Debian does not package Rust's standard library for Windows, only its source. Stable compilers build it if this variable is set.
+    # rustup's standard library for this target is built for MSVCRT, not the UCRT. Stable compilers build their own if this variable is set.
     export RUSTC_BOOTSTRAP=1
-    source=$(rustc --print sysroot)/lib/rustlib/src/rust/library
     for part in rsbegin rsend; do
-        rustc --target "$TARGET" --crate-type lib --emit obj -o "$OUTPUT/lib/$part.o" "$source/rtstartup/$part.rs"
+        with_cargo rustc --target "$TARGET" --crate-type lib --emit obj -o "$OUTPUT/lib/$part.o" "$source/rtstartup/$part.rs"
     done
 }
 
