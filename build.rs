@@ -136,6 +136,8 @@ or run ./install.sh. (kraftshark alone does not need it: add --no-default-featur
         cc::Build::new()
             .files(c_sources())
             .includes(include_paths)
+            // GCC 12 and clang 14 know C23 only by this name, and Wireshark's headers need the extensions.
+            .std("gnu2x")
             .warnings(true)
             .extra_warnings(true)
             // Warnings of newer compilers and headers must not break a user's build. The variable `CI` would not do,

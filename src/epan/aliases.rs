@@ -224,7 +224,7 @@ impl Alias {
 }
 
 /// The aliases that a filter, column or output option needs for a PDU.
-pub(super) fn referenced_aliases(packet: &sys::kraft_pdu) -> SmallVec<[&'static Alias; 4]> {
+pub(super) fn referenced_aliases(packet: &sys::kraft_pdu) -> SmallVec<&'static Alias, 4> {
     let builtin: &[Alias] = if packet.needs_builtin_fields != 0 {
         &BUILTIN
     } else {

@@ -59,7 +59,7 @@ struct Flow {
 /// The frames since the end of a segment was that of a PDU.
 #[derive(Default)]
 struct Run {
-    frames: SmallVec<[u32; 4]>,
+    frames: SmallVec<u32, 4>,
     /// The length of their segments, less that of the PDUs in them.
     unclaimed_bytes: i64,
     pdus: usize,

@@ -31,10 +31,8 @@ fn load_in_browser(make_page: impl FnOnce(&str) -> String) -> PageLoad {
                 .take_while(|line| !line.is_empty())
                 .collect();
             let is_page = head.first().is_some_and(|line| line.starts_with("GET /page "));
-            if !is_page {
-                if let Some(request_line) = head.first() {
-                    let _ = sender.send(request_line.clone());
-                }
+            if !is_page && let Some(request_line) = head.first() {
+                let _ = sender.send(request_line.clone());
             }
             let body = if is_page { &page[..] } else { "" };
             let _ = write!(

@@ -18,7 +18,7 @@ fn value_of(limit: &Limit) -> String {
     }
     let (size, unit) = UNITS
         .iter()
-        .find(|(size, _)| limit.value % size == 0)
+        .find(|(size, _)| limit.value.is_multiple_of(*size))
         .expect("a size is round");
     format!("{} {unit}", with_commas(limit.value / size))
 }

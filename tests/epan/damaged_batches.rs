@@ -162,12 +162,12 @@ fn capture(exchanges: &[Exchange], random: &mut Random) -> Vec<u8> {
                 let sender = if to_server { 0 } else { 1 };
                 next[sender] += part.len() as u32;
                 let time = Duration::new(1_700_000_000 + number as u64, 0);
-                let packet = PcapPacket::new_owned(time, packet.len() as u32, packet);
+                let packet = PcapPacket::new(time, packet.len() as u32, packet).expect("the packet should be valid");
                 file.write_packet(&packet).expect("writing to a Vec cannot fail");
             }
         }
     }
-    file.into_writer()
+    file.into_inner()
 }
 
 fn segment((client, server): (u16, SocketAddr), to_server: bool, next: [u32; 2], payload: &[u8]) -> Vec<u8> {

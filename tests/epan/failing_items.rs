@@ -281,8 +281,8 @@ fn capture<'a>(segments: impl IntoIterator<Item = (bool, Vec<u8>, &'a [u8])>) ->
             .write(&mut packet, &payload)
             .expect("writing to a Vec cannot fail");
         let time = Duration::new(1_700_000_000, number as u32);
-        let packet = PcapPacket::new_owned(time, packet.len() as u32, packet);
+        let packet = PcapPacket::new(time, packet.len() as u32, packet).expect("the packet should be valid");
         file.write_packet(&packet).expect("writing to a Vec cannot fail");
     }
-    file.into_writer()
+    file.into_inner()
 }

@@ -34,7 +34,7 @@ fn messages_full_of_values_do_not_trigger_dissector_bugs() {
         file.write_packet(&segment(ports, from, &payload))
             .expect("writing to a Vec cannot fail");
     }
-    let file = tshark().write("floods.pcap", &file.into_writer());
+    let file = tshark().write("floods.pcap", &file.into_inner());
     let output = tshark().run(&["-n", "-2", "-V", "-r", &file]);
     assert!(
         !output.contains("Dissector bug"),
@@ -87,5 +87,5 @@ fn segment((from, to): (u16, u16), (seq, ack): (u32, u32), payload: &[u8]) -> Pc
     builder
         .write(&mut packet, payload)
         .expect("writing to a Vec cannot fail");
-    PcapPacket::new_owned(Duration::new(1_700_000_000, 0), packet.len() as u32, packet)
+    PcapPacket::new(Duration::new(1_700_000_000, 0), packet.len() as u32, packet).expect("the packet should be valid")
 }

@@ -74,15 +74,12 @@ fn with_snap_length(capture: &[u8], length: usize) -> Vec<u8> {
     let mut whole = PcapReader::new(capture).expect("the capture should be a pcap file");
     let mut cut = PcapWriter::with_header(Vec::new(), whole.header()).expect("writing to a Vec cannot fail");
     while let Some(packet) = whole.next_packet() {
-        let PcapPacket {
-            timestamp,
-            orig_len,
-            data,
-        } = packet.expect("the packet should be complete");
-        let packet = PcapPacket::new(timestamp, orig_len, &data[..data.len().min(length)]);
+        let packet = packet.expect("the packet should be complete");
+        let data = &packet.data()[..packet.data().len().min(length)];
+        let packet = PcapPacket::new(packet.timestamp(), packet.orig_len(), data).expect("the packet should be valid");
         cut.write_packet(&packet).expect("writing to a Vec cannot fail");
     }
-    cut.into_writer()
+    cut.into_inner()
 }
 
 #[test]

@@ -438,13 +438,12 @@ fn finding_items(finding: &ExpertItem, analysis: &Analysis) -> Vec<Item> {
                 .map(|line| item("kraft.remedy", 0, 0, line)),
         );
     }
-    if rule.evidence == Evidence::Cause {
-        if let Some(cause) = finding
+    if rule.evidence == Evidence::Cause
+        && let Some(cause) = finding
             .evidence()
             .and_then(|id| analysis.state().capture.pdus.frame_ref(id))
-        {
-            items.push(item("kraft.evidence", 0, 0, cause.frame.to_string()));
-        }
+    {
+        items.push(item("kraft.evidence", 0, 0, cause.frame.to_string()));
     }
     if let Some(occurrences) = analysis.occurrences(finding) {
         items.push(item("kraft.occurrences", 0, 0, occurrences.count.to_string()));

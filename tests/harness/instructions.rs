@@ -240,7 +240,7 @@ impl Valgrind {
     }
 }
 
-/// The major and minor version of rustc, such as `1.85`.
+/// The major and minor version of rustc, such as `1.100`.
 pub(crate) fn rust_version() -> String {
     let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
     let output = Command::new(rustc)

@@ -39,11 +39,11 @@ impl ExpertTable<'_> {
         let mut table = ExpertTable::default();
         let mut severity = "";
         for line in printed.lines() {
-            if let Some((name, total)) = line.strip_suffix(')').and_then(|line| line.split_once(" (")) {
-                if line.starts_with(char::is_alphabetic) {
-                    severity = name;
-                    table.totals.insert(name, total.parse().expect("a heading has a total"));
-                }
+            if let Some((name, total)) = line.strip_suffix(')').and_then(|line| line.split_once(" ("))
+                && line.starts_with(char::is_alphabetic)
+            {
+                severity = name;
+                table.totals.insert(name, total.parse().expect("a heading has a total"));
             }
             if line.trim_start().starts_with(char::is_numeric) {
                 table.rows.push((severity, line));

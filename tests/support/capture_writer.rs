@@ -155,7 +155,7 @@ impl CaptureWriter {
 
     /// Returns the bytes written since the last call. Only the result of the first call includes the file header.
     pub fn take(&mut self) -> Vec<u8> {
-        let bytes = std::mem::replace(&mut self.file, CaptureWriter::new().file).into_writer();
+        let bytes = std::mem::replace(&mut self.file, CaptureWriter::new().file).into_inner();
         if self.is_header_taken {
             return bytes[PCAP_HEADER..].to_vec();
         }
@@ -165,7 +165,7 @@ impl CaptureWriter {
 
     /// Returns the pcap file.
     pub fn finish(self) -> Vec<u8> {
-        self.file.into_writer()
+        self.file.into_inner()
     }
 
     fn write_packet(&mut self, connection: &Connection, from: End, sequence: u32, payload: &[u8], flag: Flag) -> u32 {
@@ -200,7 +200,7 @@ impl CaptureWriter {
             .expect("writing to a Vec should not fail");
         self.frames += 1;
         self.time += Duration::from_millis(1);
-        let packet = PcapPacket::new_owned(self.time, packet.len() as u32, packet);
+        let packet = PcapPacket::new(self.time, packet.len() as u32, packet).expect("the packet should be valid");
         self.file
             .write_packet(&packet)
             .expect("writing to a Vec should not fail");

@@ -35,10 +35,10 @@ pub fn damaged(pdu: &[u8], tape: &Tape, random: &mut Random) -> (Vec<u8>, u32) {
         bytes.truncate(random.below(sent + 1));
     }
     // Usually keep the size prefix consistent, so that decoding gets further.
-    if random.below(16) != 0 {
-        if let Some(size) = bytes.first_chunk_mut() {
-            *size = (sent as u32).saturating_sub(4).to_be_bytes();
-        }
+    if random.below(16) != 0
+        && let Some(size) = bytes.first_chunk_mut()
+    {
+        *size = (sent as u32).saturating_sub(4).to_be_bytes();
     }
     (bytes, sent as u32)
 }

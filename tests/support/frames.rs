@@ -39,15 +39,15 @@ pub fn frames_in(capture: &[u8]) -> Vec<Frame> {
     while let Some(packet) = file.next_packet() {
         let packet = packet.expect("the pcap file should be complete");
         let bytes = match link {
-            DataLink::ETHERNET => packet.data.into_owned(),
+            DataLink::ETHERNET => packet.data().to_vec(),
             // The header has 20 bytes, and starts with the EtherType.
-            DataLink::LINUX_SLL2 => [&[2; 12], &packet.data[..2], &packet.data[20..]].concat(),
+            DataLink::LINUX_SLL2 => [&[2; 12], &packet.data()[..2], &packet.data()[20..]].concat(),
             // The header has 16 bytes, and ends with the EtherType.
-            DataLink::LINUX_SLL => packet.data[2..].to_vec(),
-            DataLink::RAW if packet.data[0] >> 4 == 4 => [&[2; 12][..], &[0x08, 0], &packet.data].concat(),
+            DataLink::LINUX_SLL => packet.data()[2..].to_vec(),
+            DataLink::RAW if packet.data()[0] >> 4 == 4 => [&[2; 12][..], &[0x08, 0], packet.data()].concat(),
             other => panic!("unsupported link type {other:?}"),
         };
-        frames.push((packet.timestamp, bytes));
+        frames.push((packet.timestamp(), bytes));
     }
     frames
 }
@@ -76,8 +76,8 @@ pub fn pcap_with_link_type(datalink: DataLink, frames: &[Frame], change: impl Fn
     let mut file = PcapWriter::with_header(Vec::new(), header).expect("writing to a Vec should not fail");
     for (time, bytes) in frames {
         let bytes = change(bytes);
-        file.write_packet(&PcapPacket::new(*time, bytes.len() as u32, &bytes))
+        file.write_packet(&PcapPacket::new(*time, bytes.len() as u32, bytes).expect("the packet should be valid"))
             .expect("writing to a Vec should not fail");
     }
-    file.into_writer()
+    file.into_inner()
 }

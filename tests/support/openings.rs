@@ -51,10 +51,10 @@ pub fn with_opening(frames: &[Frame], opening: Opening) -> Vec<Frame> {
 
     let mut changed = Vec::new();
     for frame in frames {
-        if let (Some(ends), Some((seq, None))) = (addresses(frame), syn_numbers(frame)) {
-            if accepted.remove(&(ends, seq)) {
-                changed.extend(failed_attempt(frame, seq, opening));
-            }
+        if let (Some(ends), Some((seq, None))) = (addresses(frame), syn_numbers(frame))
+            && accepted.remove(&(ends, seq))
+        {
+            changed.extend(failed_attempt(frame, seq, opening));
         }
         changed.push(frame.clone());
     }

@@ -72,10 +72,11 @@ pub fn with_snap_length(frames: &[Frame], snap_length: usize) -> Vec<u8> {
     };
     let mut file = PcapWriter::with_header(Vec::new(), header).expect("writing to a Vec should not fail");
     for (time, bytes) in frames {
-        let packet = PcapPacket::new(*time, bytes.len() as u32, &bytes[..bytes.len().min(snap_length)]);
+        let packet = PcapPacket::new(*time, bytes.len() as u32, &bytes[..bytes.len().min(snap_length)])
+            .expect("the packet should be valid");
         file.write_packet(&packet).expect("writing to a Vec should not fail");
     }
-    file.into_writer()
+    file.into_inner()
 }
 
 /// The report of the bundled capture `NAME.pcap`.

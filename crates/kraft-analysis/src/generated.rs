@@ -51,10 +51,10 @@ pub trait FieldSink {
     /// Adds a field if it is needed and has a value.
     #[inline]
     fn offer<'v>(&mut self, filter: FilterId, visibility: Visibility, value: impl FnOnce() -> Option<FilterValue<'v>>) {
-        if self.wants(filter, visibility) {
-            if let Some(value) = value() {
-                self.add(filter, visibility, value);
-            }
+        if self.wants(filter, visibility)
+            && let Some(value) = value()
+        {
+            self.add(filter, visibility, value);
         }
     }
 }
@@ -72,7 +72,7 @@ pub struct AnnotatedPdu<'a> {
 }
 
 /// The value of `kraft.topic_partition`. Any name that Kafka accepts fits without an allocation.
-type PartitionName = SmallVec<[u8; 512]>;
+type PartitionName = SmallVec<u8, 512>;
 
 /// Numbers that keep their own filter, but have another name in all other messages. Each is repeated under that name.
 pub const REPEATED_FIELDS: [(FieldId, FilterId); 6] = {
@@ -208,13 +208,13 @@ impl<'a> AnnotatedPdu<'a> {
         let mut name = match topic.uuid() {
             Some(id) => self
                 .analysis
-                .read_topic_name(id, PartitionName::from_slice)
+                .read_topic_name(id, |name| PartitionName::from(name))
                 .unwrap_or_else(|| kafka_uuid(id).as_bytes().into()),
             // A name may have 32 kB, and would be copied for each partition. Kafka allows 249 bytes.
             None => truncate_name(topic.payload()).into(),
         };
         name.push(b'-');
-        name.extend_from_slice(itoa::Buffer::new().format(index).as_bytes());
+        name.extend(itoa::Buffer::new().format(index).as_bytes());
         name
     }
 
@@ -261,10 +261,10 @@ impl<'a> AnnotatedPdu<'a> {
             let status = analysis.state.connections.copies.status(dissection.id?);
             status.is_copy().then_some(Present)
         });
-        if sink.wants(generated::PROXIED_CLIENT, Shown) {
-            if let Some(client) = analysis.state.connection(self.pdu.connection).proxied_client() {
-                sink.add(generated::PROXIED_CLIENT, Shown, Text(&self.names().bytes(client.host)));
-            }
+        if sink.wants(generated::PROXIED_CLIENT, Shown)
+            && let Some(client) = analysis.state.connection(self.pdu.connection).proxied_client()
+        {
+            sink.add(generated::PROXIED_CLIENT, Shown, Text(&self.names().bytes(client.host)));
         }
         sink.offer(link, Shown, || Some(Frame(dissection.counterpart?.frame)));
 
@@ -328,10 +328,10 @@ impl<'a> AnnotatedPdu<'a> {
                 }
             });
         }
-        if let (Some(request), true) = (dissection.request, sink.wants(CLIENT_ID, Shown)) {
-            if let Some(client) = state.connection(self.pdu.connection).client_id(request) {
-                sink.add(CLIENT_ID, Shown, Text(&state.names.bytes(client)));
-            }
+        if let (Some(request), true) = (dissection.request, sink.wants(CLIENT_ID, Shown))
+            && let Some(client) = state.connection(self.pdu.connection).client_id(request)
+        {
+            sink.add(CLIENT_ID, Shown, Text(&state.names.bytes(client)));
         }
     }
 }

@@ -60,10 +60,10 @@ fn write_reason(dissection: &Dissection, analysis: &Analysis, out: &mut String) 
 /// than repeat an error code.
 fn main_finding<'a>(dissection: &Dissection, analysis: &'a Analysis) -> Option<&'a ExpertItem> {
     let findings = analysis.engine.log.items_of(dissection.id?);
-    if dissection.direction == Direction::Response {
-        if let Some(reason) = findings.iter().find(|finding| finding.is_reason()) {
-            return Some(reason);
-        }
+    if dissection.direction == Direction::Response
+        && let Some(reason) = findings.iter().find(|finding| finding.is_reason())
+    {
+        return Some(reason);
     }
     findings
         .iter()

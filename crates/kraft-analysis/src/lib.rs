@@ -162,11 +162,11 @@ impl Analysis {
         };
         if dissection.direction == Direction::Request {
             self.state.update_cluster_of(pdu.connection, id);
-        } else if key == METADATA_REQUEST.key {
-            if let Some(body) = dissection.evidence(pdu.captured, tape).and_then(|body| body.cast()) {
-                self.state
-                    .record_cluster_id(pdu.connection, PduRef::new(id, pdu.frame), body);
-            }
+        } else if key == METADATA_REQUEST.key
+            && let Some(body) = dissection.evidence(pdu.captured, tape).and_then(|body| body.cast())
+        {
+            self.state
+                .record_cluster_id(pdu.connection, PduRef::new(id, pdu.frame), body);
         }
     }
 

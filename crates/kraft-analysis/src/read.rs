@@ -69,7 +69,7 @@ pub(crate) fn decode_pdu(dissection: &mut Dissection, pdu: &Pdu, pass: Pass, sta
 }
 
 /// For a Produce request whose response is known: the offsets that the broker has assigned, in wire order.
-fn assigned_offsets(dissection: &Dissection, state: &State) -> SmallVec<[AssignedOffset; 4]> {
+fn assigned_offsets(dissection: &Dissection, state: &State) -> SmallVec<AssignedOffset, 4> {
     let mut offsets = SmallVec::new();
     let is_produce = dissection.api.is_some_and(|(key, _)| key == PRODUCE_REQUEST.key);
     let has_response = dissection.direction == Direction::Request && dissection.counterpart.is_some();

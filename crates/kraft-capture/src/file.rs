@@ -6,10 +6,10 @@ use std::ops::Range;
 
 use flate2::read::MultiGzDecoder;
 use kraft_protocol::util::{Timestamp, limits};
-use pcap_file::pcap::PcapParser;
-use pcap_file::{DataLink, PcapError, TsResolution};
+use pcap_file::DataLink;
+use pcap_file::pcap::{PcapParser, PcapTsResolution};
 
-use super::packet::{FileBlock, NANOS_PER_SECOND, Packet};
+use super::packet::{BlockError, FileBlock, NANOS_PER_SECOND, Packet};
 use super::pcapng::{self, DECRYPTION_SECRETS_BLOCK, PcapNgSection};
 
 /// The initial size of the read buffer in bytes. This fits into a CPU cache, and is tcpdump's largest snap length.
@@ -146,9 +146,8 @@ impl<'a> CaptureFile<'a> {
                     };
                     return Ok(ParsedBlock::Packet);
                 }
-                Err(PcapError::IncompleteBuffer) => {}
-                Err(PcapError::InvalidField(text)) => return Err(invalid_data(text)),
-                Err(_) => return Err(invalid_data("a block is invalid")),
+                Err(BlockError::Incomplete) => {}
+                Err(BlockError::Invalid(text)) => return Err(invalid_data(text)),
             }
 
             if self.fill_buffer()? == 0 {
@@ -214,7 +213,7 @@ impl FileFormat {
     }
 
     /// Parses the header or block at the start of `bytes`. Returns the bytes after it, and the block.
-    fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
+    fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), BlockError> {
         match self {
             FileFormat::Unknown if bytes.starts_with(&pcapng::MAGIC) => {
                 let mut section = PcapNgSection::default();
@@ -233,21 +232,21 @@ impl FileFormat {
     }
 }
 
-fn parse_pcap_packet<'b>(parser: &PcapParser, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
+fn parse_pcap_packet<'b>(parser: &PcapParser, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), BlockError> {
     // `PcapParser::next_packet` would reject a packet that a snap length has truncated.
     let (rest, raw) = parser.next_raw_packet(bytes)?;
     let header = parser.header();
 
     // A pcap file has no markers between packets, so corruption shows as an impossible header. The time in such a
     // header must not become the end of the capture.
-    let nanos_per_tick = if header.ts_resolution == TsResolution::MicroSecond {
+    let nanos_per_tick = if header.ts_resolution == PcapTsResolution::MicroSecond {
         1_000
     } else {
         1
     };
     let nanos = i64::from(raw.ts_frac) * nanos_per_tick;
     if nanos > i64::from(NANOS_PER_SECOND) || raw.orig_len == 0 {
-        return Err(PcapError::InvalidField("the header of a packet is invalid"));
+        return Err(BlockError::Invalid("the header of a packet is invalid"));
     }
 
     let packet = Packet {

@@ -77,13 +77,13 @@ impl Lookahead {
     pub(crate) fn pop(&mut self, streams: &TcpStreams, at_end: bool) -> Option<QueuedFrame> {
         let (_, first) = self.frames.first_key_value()?;
         let mut next = first.frame.frame;
-        if let Transport::Tcp(header) = &first.transport {
-            if streams.acks_unseen(header) {
-                match self.first_from_receiver(header) {
-                    Some(candidate) if was_sent_before(candidate, first) => next = candidate.frame.frame,
-                    None if !at_end && self.can_wait(first) => return None,
-                    _ => {}
-                }
+        if let Transport::Tcp(header) = &first.transport
+            && streams.acks_unseen(header)
+        {
+            match self.first_from_receiver(header) {
+                Some(candidate) if was_sent_before(candidate, first) => next = candidate.frame.frame,
+                None if !at_end && self.can_wait(first) => return None,
+                _ => {}
             }
         }
         self.remove(next)

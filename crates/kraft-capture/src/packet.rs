@@ -2,6 +2,7 @@
 
 use kraft_protocol::util::Timestamp;
 use pcap_file::DataLink;
+use pcap_file::pcap::PcapParseError;
 
 pub(crate) const NANOS_PER_SECOND: u32 = 1_000_000_000;
 
@@ -26,4 +27,21 @@ pub(crate) enum FileBlock<'a> {
     /// A block that is no packet, but that Wireshark numbers as a frame.
     OtherFrame,
     Other,
+}
+
+/// Why no [`FileBlock`] was parsed.
+pub(crate) enum BlockError {
+    /// The bytes end inside the block.
+    Incomplete,
+    /// The block is corrupt, as the text explains.
+    Invalid(&'static str),
+}
+
+impl From<PcapParseError> for BlockError {
+    fn from(error: PcapParseError) -> BlockError {
+        match error {
+            PcapParseError::IncompleteBuffer(..) => BlockError::Incomplete,
+            PcapParseError::Validation(_) => BlockError::Invalid("a block is invalid"),
+        }
+    }
 }

@@ -4,12 +4,12 @@
 //! an option list without its end marker. Wireshark reads such files, so they must not count as corrupt.
 
 use kraft_protocol::util::Timestamp;
+use pcap_file::DataLink;
 use pcap_file::pcapng::blocks::{
     ENHANCED_PACKET_BLOCK, INTERFACE_DESCRIPTION_BLOCK, PACKET_BLOCK, SECTION_HEADER_BLOCK, SIMPLE_PACKET_BLOCK,
 };
-use pcap_file::{DataLink, PcapError};
 
-use super::packet::{FileBlock, NANOS_PER_SECOND, Packet};
+use super::packet::{BlockError, FileBlock, NANOS_PER_SECOND, Packet};
 
 /// The first bytes of a pcapng file, which are the same in either byte order.
 pub(crate) const MAGIC: [u8; 4] = SECTION_HEADER_BLOCK.to_be_bytes();
@@ -67,9 +67,9 @@ impl PcapNgSection {
     /// Parses the block at the start of `bytes`. Returns the bytes after it, and the block.
     ///
     /// # Errors
-    /// Fails with `IncompleteBuffer` if `bytes` end inside the block, and with `InvalidField` if it is corrupt.
-    pub(crate) fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
-        let start = bytes.get(..MIN_BLOCK_LENGTH).ok_or(PcapError::IncompleteBuffer)?;
+    /// Fails if `bytes` end inside the block, or if it is corrupt.
+    pub(crate) fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), BlockError> {
+        let start = bytes.get(..MIN_BLOCK_LENGTH).ok_or(BlockError::Incomplete)?;
         if start.starts_with(&MAGIC) {
             let is_big_endian = start[8..] == BYTE_ORDER_MAGIC.to_be_bytes();
             *self = PcapNgSection {
@@ -79,13 +79,13 @@ impl PcapNgSection {
         }
 
         let length = self.u32_at(start, 4).unwrap_or(0) as usize;
-        if length < MIN_BLOCK_LENGTH || length % 4 != 0 {
-            return Err(PcapError::InvalidField("a block has an impossible length"));
+        if length < MIN_BLOCK_LENGTH || !length.is_multiple_of(4) {
+            return Err(BlockError::Invalid("a block has an impossible length"));
         }
-        let (block, rest) = bytes.split_at_checked(length).ok_or(PcapError::IncompleteBuffer)?;
+        let (block, rest) = bytes.split_at_checked(length).ok_or(BlockError::Incomplete)?;
         let block = self
             .parse_block(block)
-            .ok_or(PcapError::InvalidField("a block is invalid"))?;
+            .ok_or(BlockError::Invalid("a block is invalid"))?;
         Ok((rest, block))
     }
 

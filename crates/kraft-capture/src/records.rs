@@ -194,10 +194,10 @@ impl Iterator for Records<'_> {
         if record.is_none() && !self.allows_incomplete {
             assert_complete(&self.not_read());
         }
-        if record.is_none() {
-            if let Err(error) = self.reader.require_known_names() {
-                panic!("{error}");
-            }
+        if record.is_none()
+            && let Err(error) = self.reader.require_known_names()
+        {
+            panic!("{error}");
         }
         record
     }

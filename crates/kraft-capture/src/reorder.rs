@@ -226,10 +226,10 @@ impl ReorderBuffer {
             return;
         };
         // A chunk that has waited becomes readable with the frame that filled the hole.
-        if let Some(latest) = self.latest_frame {
-            if latest.frame > chunk.frame_ref.frame {
-                chunk.frame_ref = latest;
-            }
+        if let Some(latest) = self.latest_frame
+            && latest.frame > chunk.frame_ref.frame
+        {
+            chunk.frame_ref = latest;
         }
         self.next_seq = Some(chunk.end());
         self.latest_frame = Some(chunk.frame_ref);

@@ -431,11 +431,11 @@ impl Framer {
             .take()
             .is_some_and(|size| segment.size_prefix_at(0) != Some(size));
         let mut remaining = None;
-        if let (Some(pdu), Some(range)) = (self.partial_pdu, segment.sequence) {
-            if pdu.continues_at(range.start) {
-                continues_pdu = true;
-                remaining = pdu.end.map(|end| end.wrapping_sub(range.start));
-            }
+        if let (Some(pdu), Some(range)) = (self.partial_pdu, segment.sequence)
+            && pdu.continues_at(range.start)
+        {
+            continues_pdu = true;
+            remaining = pdu.end.map(|end| end.wrapping_sub(range.start));
         }
 
         let pdu_offset = match remaining {
@@ -481,11 +481,12 @@ impl Framer {
     fn guess(&mut self, segment: &Segment, continues_pdu: bool, expected: &ExpectedPdus) -> Option<u32> {
         let mut held_bytes = 0;
         let mut held_segments = 0;
-        if let (FramingState::Guessed(count), Some(next), Some(range)) = (self.state, self.next_seq, segment.sequence) {
-            if range.contains(next) && next != range.start {
-                held_bytes = next.wrapping_sub(range.start);
-                held_segments = count;
-            }
+        if let (FramingState::Guessed(count), Some(next), Some(range)) = (self.state, self.next_seq, segment.sequence)
+            && range.contains(next)
+            && next != range.start
+        {
+            held_bytes = next.wrapping_sub(range.start);
+            held_segments = count;
         }
 
         let (offset, start) = expected.best_start(segment, held_bytes);
@@ -590,10 +591,10 @@ impl ExpectedPdus<'_> {
         } else {
             self.classify(&newest)
         };
-        if of_first.max(of_newest) < PduStart::Aligned {
-            if let Some(offset) = self.find_inside(&newest) {
-                return (held_bytes + offset, PduStart::Likely);
-            }
+        if of_first.max(of_newest) < PduStart::Aligned
+            && let Some(offset) = self.find_inside(&newest)
+        {
+            return (held_bytes + offset, PduStart::Likely);
         }
         if of_newest > of_first || (of_newest == PduStart::Likely && of_first == PduStart::Likely) {
             (held_bytes, of_newest)
@@ -605,10 +606,10 @@ impl ExpectedPdus<'_> {
     /// The offset of a PDU inside a segment. Any offset may look like the start of a PDU by chance, so this requires
     /// stronger evidence than at the start of a segment.
     fn find_inside(&self, segment: &Segment) -> Option<u32> {
-        if self.from_client != Some(false) {
-            if let Some(offset) = find_produce(segment.captured, segment.max_size) {
-                return Some(offset);
-            }
+        if self.from_client != Some(false)
+            && let Some(offset) = find_produce(segment.captured, segment.max_size)
+        {
+            return Some(offset);
         }
         let rest = size_prefix_offsets(segment.captured, segment.length)
             .filter(|offset| *offset > 0)

@@ -234,15 +234,15 @@ impl HalfStream {
     }
 
     fn push(&mut self, last: Transmission, status: SegmentStatus, capacity: usize) {
-        if self.in_flight.len() >= capacity {
-            if let Some(newest) = self.in_flight.back_mut() {
-                if newest.status != SegmentStatus::Hole && status != SegmentStatus::Hole {
-                    let start = newest.last.range.start;
-                    *newest = InFlightSegment { last, status };
-                    newest.last.range.start = start;
-                    return;
-                }
-            }
+        if self.in_flight.len() >= capacity
+            && let Some(newest) = self.in_flight.back_mut()
+            && newest.status != SegmentStatus::Hole
+            && status != SegmentStatus::Hole
+        {
+            let start = newest.last.range.start;
+            *newest = InFlightSegment { last, status };
+            newest.last.range.start = start;
+            return;
         }
         // Holes cannot be merged. Without any ACK, the oldest ones are forgotten.
         if self.in_flight.len() >= 2 * capacity {
@@ -337,10 +337,11 @@ impl HalfStream {
 
         // Segmentation offload cuts the same transmission differently at two capture points. Both copies have the same
         // TCP timestamp (`TSval`), whereas a retransmission has a later one.
-        if let (Some(tsval), Some(original_tsval)) = (segment.tsval, original.last.tsval) {
-            if !is_hole && seq_distance(tsval, original_tsval) <= 0 {
-                return None;
-            }
+        if let (Some(tsval), Some(original_tsval)) = (segment.tsval, original.last.tsval)
+            && !is_hole
+            && seq_distance(tsval, original_tsval) <= 0
+        {
+            return None;
         }
         if !is_hole {
             original.status = SegmentStatus::Retransmitted;

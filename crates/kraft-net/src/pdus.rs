@@ -155,12 +155,12 @@ impl PduIndex {
             direction: header.direction,
             kind: header.kind,
         };
-        if let Some(request) = request {
-            if let Some(request_record) = self.records.get_mut(request.0) {
-                request_record.counterpart = id.0;
-                record.counterpart = request.0;
-                record.api = request_record.api;
-            }
+        if let Some(request) = request
+            && let Some(request_record) = self.records.get_mut(request.0)
+        {
+            request_record.counterpart = id.0;
+            record.counterpart = request.0;
+            record.api = request_record.api;
         }
         self.records.push(record);
         id

@@ -41,7 +41,7 @@ pub struct Ports {
 impl Default for Ports {
     fn default() -> Ports {
         Ports {
-            controllers: vec![DEFAULT_CONTROLLER_PORT..=DEFAULT_CONTROLLER_PORT],
+            controllers: [DEFAULT_CONTROLLER_PORT].map(|port| port..=port).into(),
             brokers: vec![DEFAULT_BROKER_PORT],
             tls: MSK_PORTS.map(|port| port..=port).into(),
             builtin: Vec::new(),

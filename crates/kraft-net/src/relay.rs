@@ -146,8 +146,8 @@ struct OutboundRequest {
 /// The identical requests to and from one host. Any outbound one may belong to any inbound one.
 #[derive(Debug, Default)]
 struct IdenticalRequests {
-    inbound: SmallVec<[WatchedRequest; 1]>,
-    outbound: SmallVec<[OutboundRequest; 1]>,
+    inbound: SmallVec<WatchedRequest, 1>,
+    outbound: SmallVec<OutboundRequest, 1>,
 }
 
 /// The host that may be a proxy, and the hash and the correlation id of a request.

@@ -357,13 +357,14 @@ impl TcpStreams {
             is_skipped: false,
         };
         // The copy of a connection may have to take over from its original.
-        if stream.is_skipped && !stream.is_copy() {
-            if let Some(analysis) = stream.tcp.skip(header, sender, frame.time) {
-                stream.last_frame = frame;
-                segment.analysis = analysis;
-                segment.is_skipped = true;
-                return segment;
-            }
+        if stream.is_skipped
+            && !stream.is_copy()
+            && let Some(analysis) = stream.tcp.skip(header, sender, frame.time)
+        {
+            stream.last_frame = frame;
+            segment.analysis = analysis;
+            segment.is_skipped = true;
+            return segment;
         }
         self.track(header, &mut segment, ports);
         segment

@@ -176,10 +176,10 @@ impl TcpTiming {
         if segment.header.payload_range().length() > 1 || is_new_byte {
             self.on_data(segment, continues_message);
         }
-        if let Some(ack) = segment.header.ack {
-            if !segment.analysis.ack.is_stale {
-                self.on_ack(segment, ack);
-            }
+        if let Some(ack) = segment.header.ack
+            && !segment.analysis.ack.is_stale
+        {
+            self.on_ack(segment, ack);
         }
     }
 

@@ -16,7 +16,7 @@ use kraft_state::facts::TopicPartition;
 use kraft_state::facts::redirects::{PASSING_ERRORS, REDIRECTS};
 use kraft_state::thresholds::{MIN_SUSTAINED_TIME, STALE};
 use kraft_state::{BrokerChange, Change, ChangeId, MAX_CLUSTER_CHANGES, NodeId, Occurrences, RecordedChange, State};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::cell::{Cell, ColumnType};
 use super::changes;
@@ -232,12 +232,12 @@ impl PendingEvent {
     }
 
     /// The clients, groups and topics that the event is about.
-    fn labels(&self, analysis: &Analysis) -> SmallVec<[Labels; 2]> {
+    fn labels(&self, analysis: &Analysis) -> SmallVec<Labels, 2> {
         match self.source {
             EventSource::Change {
                 change: Change::Group(group, _),
                 ..
-            } => smallvec![Labels::group(group)],
+            } => SmallVec::from([Labels::group(group)]),
             EventSource::Change {
                 change: Change::Cluster(id),
                 ..
@@ -248,8 +248,8 @@ impl PendingEvent {
             EventSource::Change {
                 change: Change::TopicRecreated(topic),
                 ..
-            } => smallvec![Labels::default().with_topic(topic, analysis.state())],
-            EventSource::Change { .. } | EventSource::Hidden => smallvec![Labels::default()],
+            } => SmallVec::from([Labels::default().with_topic(topic, analysis.state())]),
+            EventSource::Change { .. } | EventSource::Hidden => SmallVec::from([Labels::default()]),
             EventSource::Finding(id) | EventSource::Recovered(id) => match analysis.engine().log.get(id) {
                 Some(finding) => Labels::of_finding(finding, finding.origin.component, analysis.state()),
                 None => SmallVec::new(),
@@ -295,10 +295,10 @@ impl PendingEvent {
         }
         let names = &analysis.state().names;
         let (mut text, logged) = summarize(self.source, self.occurrences.first.time, analysis)?;
-        if let (EventSource::Change { change, .. }, None) = (self.source, scope.description()) {
-            if let Some(folded) = changes::describe_folded(change, analysis.state()) {
-                folded.write(names, &mut text);
-            }
+        if let (EventSource::Change { change, .. }, None) = (self.source, scope.description())
+            && let Some(folded) = changes::describe_folded(change, analysis.state())
+        {
+            folded.write(names, &mut text);
         }
         if let Some(Fencing::EndedAt(time)) = self.fencing {
             let after = Argument::Time(time - self.occurrences.first.time);
@@ -346,7 +346,7 @@ fn importance_of_finding(logged: &LoggedFinding) -> Importance {
 }
 
 /// The topic or group that a change of the cluster is about, and its author.
-fn labels_of_change(recorded: &RecordedChange, state: &State) -> SmallVec<[Labels; 2]> {
+fn labels_of_change(recorded: &RecordedChange, state: &State) -> SmallVec<Labels, 2> {
     let subject = recorded.change.subject;
     let mut own = Labels {
         group: subject.group(),

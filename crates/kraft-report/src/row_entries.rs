@@ -109,7 +109,7 @@ impl<'a> RowEntries<'a> {
 }
 
 /// The rows that a problem belongs to.
-fn owners(problem: &JudgedEpisode, state: &State) -> SmallVec<[RowOwner; 8]> {
+fn owners(problem: &JudgedEpisode, state: &State) -> SmallVec<RowOwner, 8> {
     let target = problem
         .component
         .target()

@@ -9,7 +9,7 @@ use kraft_protocol::util::text::write_text;
 use kraft_protocol::util::{Name, NameKind, RedactableText, TextSink};
 use kraft_state::facts::ClientKey;
 use kraft_state::{MemberLabel, ReaderId, State};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::unnamed_topics;
 
@@ -116,10 +116,10 @@ impl Labels {
     }
 
     /// The labels of a finding about a component: those of the component, and those of each client that it affects.
-    pub(crate) fn of_finding(logged: &LoggedFinding, component: Component, state: &State) -> SmallVec<[Labels; 2]> {
+    pub(crate) fn of_finding(logged: &LoggedFinding, component: Component, state: &State) -> SmallVec<Labels, 2> {
         let mut own = Labels::of_component(component, state);
         if is_of_cluster(component) {
-            return smallvec![own];
+            return SmallVec::from([own]);
         }
         let target = logged.origin.attributes.target.or(logged.finding.text.target());
         if let (None, Some(target)) = (own.topic, target) {
@@ -136,7 +136,7 @@ impl Labels {
     }
 
     /// The labels by which a narrowed report selects a problem.
-    pub fn of_problem(problem: &JudgedEpisode, state: &State) -> SmallVec<[Labels; 2]> {
+    pub fn of_problem(problem: &JudgedEpisode, state: &State) -> SmallVec<Labels, 2> {
         Labels::of_finding(&problem.headline, problem.component, state)
     }
 }

@@ -35,10 +35,10 @@ pub(crate) fn run(arguments: &DecodeArguments) -> io::Result<ExitCode> {
     }
     let decoded = decoder.decode(&bytes);
 
-    if let Err(error) = print(&decoded, arguments.json) {
-        if error.kind() != ErrorKind::BrokenPipe {
-            return Err(error);
-        }
+    if let Err(error) = print(&decoded, arguments.json)
+        && error.kind() != ErrorKind::BrokenPipe
+    {
+        return Err(error);
     }
     Ok(match decoded.validity {
         Validity::Valid => ExitCode::SUCCESS,

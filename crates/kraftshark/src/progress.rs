@@ -121,7 +121,7 @@ impl DelayedBar {
         const UPDATES_PER_TICK: u64 = 64;
 
         self.updates += 1;
-        let is_due = position != self.last_position || self.updates % UPDATES_PER_TICK == 0;
+        let is_due = position != self.last_position || self.updates.is_multiple_of(UPDATES_PER_TICK);
         if is_due && self.started_at.elapsed() > PROGRESS_BAR_DELAY {
             let bar = self.bar.get_or_insert_with(|| progress_bar(size, self.hint));
             bar.set_position(position);

@@ -51,10 +51,10 @@ pub(in crate::epan) fn paint_marks(packet: &Packet, analysis: &Analysis, marks: 
 
 /// Returns `[Problem 1] `, `[Problem 1: Last heartbeat of broker 2] `, or `[Problem 1, Warning 2, +3] `.
 fn info_prefix(marks: &[(&Mark, &MarkedFrame)]) -> String {
-    if let [(mark, frame)] = marks {
-        if frame.is_cited {
-            return format!("[{}: {}] ", mark.name(), sanitize(&frame.reason));
-        }
+    if let [(mark, frame)] = marks
+        && frame.is_cited
+    {
+        return format!("[{}: {}] ", mark.name(), sanitize(&frame.reason));
     }
     let names: Vec<String> = marks
         .iter()

@@ -72,7 +72,7 @@ pub(super) struct Painter<'p> {
     /// The findings about this PDU.
     pub(super) findings: &'p [ExpertItem],
     /// The indexes of the findings that were attached to an item.
-    pub(super) attached_findings: SmallVec<[usize; 8]>,
+    pub(super) attached_findings: SmallVec<usize, 8>,
     /// The most severe expert item that only painting finds, such as a missing schema.
     pub(super) worst_own_expert: Option<RegisteredExpert>,
 

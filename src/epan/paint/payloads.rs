@@ -114,15 +114,15 @@ impl<'p> Painter<'p> {
             }
         };
         // A visible tree alone does not need this field, because the label of the payload has the text already.
-        if packet.registry.is_referenced(role.text_field()) {
-            if let Some(text) = text::as_printable_text(plain) {
-                let start = ByteRange { len: 0, ..range };
-                level
-                    .parent
-                    .add(role.text_field(), start, FilterValue::Text(text.as_bytes()))
-                    .hide();
-                self.item_count += 1;
-            }
+        if packet.registry.is_referenced(role.text_field())
+            && let Some(text) = text::as_printable_text(plain)
+        {
+            let start = ByteRange { len: 0, ..range };
+            level
+                .parent
+                .add(role.text_field(), start, FilterValue::Text(text.as_bytes()))
+                .hide();
+            self.item_count += 1;
         }
         if let Some(dissector) = self.selected_subdissector(role, level) {
             queue_subdissector(dissector, node, level.parent);
@@ -209,7 +209,7 @@ impl<'p> Painter<'p> {
                 content: Some(Content::Json(json)),
                 offset: None,
                 ..
-            } => Some(json.iter().copied().take(JsonStart::new().inline_size()).collect()),
+            } => Some(json.iter().copied().take(JsonStart::inline_size()).collect()),
             _ => None,
         };
         let count = decoder.values_read();

@@ -148,9 +148,9 @@ pub(super) fn write_text_start(bytes: &[u8], out: &mut String) {
 /// Writes a UUID in the form of RFC 4122, which is its value, and in Kafka's form.
 fn write_uuid(field: &FieldSpec, uuid: [u8; 16], out: &mut String) {
     out.extend([&text::rfc4122(uuid), " (", &text::kafka_uuid(uuid), ")"]);
-    if field.names == ValueNames::DirectoryIds {
-        if let Some(name) = reserved_directory(uuid) {
-            out.extend([" ", name]);
-        }
+    if field.names == ValueNames::DirectoryIds
+        && let Some(name) = reserved_directory(uuid)
+    {
+        out.extend([" ", name]);
     }
 }

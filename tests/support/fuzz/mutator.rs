@@ -110,12 +110,12 @@ pub fn mutate(
         mutate_fields(&mut buffer[..size], random);
         return size;
     }
-    if random.below(2) == 0 {
-        if let Some(mut file) = mutate_packets(&buffer[..size], random) {
-            file.truncate(max_size);
-            buffer[..file.len()].copy_from_slice(&file);
-            return file.len();
-        }
+    if random.below(2) == 0
+        && let Some(mut file) = mutate_packets(&buffer[..size], random)
+    {
+        file.truncate(max_size);
+        buffer[..file.len()].copy_from_slice(&file);
+        return file.len();
     }
     mutate_bytes(buffer, size, max_size)
 }
@@ -249,5 +249,5 @@ pub fn mutate_packets(file: &[u8], random: &mut Random) -> Option<Vec<u8>> {
     for packet in &packets {
         writer.write_raw_packet(packet).ok()?;
     }
-    Some(writer.into_writer())
+    Some(writer.into_inner())
 }

@@ -53,17 +53,15 @@ pub fn run(input: &[u8], should_render: bool) {
         is_stray: false,
         wanted_records: || RecordsWanted::All,
     };
-    if is_response {
-        if let Some(correlation_id) = captured.get(4..8) {
-            let request_bytes = [&[0, 0, 0, 10, 0, key, 0, version], correlation_id, &[0, 0]].concat();
-            let request = Pdu {
-                captured: &request_bytes,
-                length: 14,
-                sender: Side::A,
-                ..pdu
-            };
-            analysis.dissect(&request, Pass::First, &mut tape);
-        }
+    if is_response && let Some(correlation_id) = captured.get(4..8) {
+        let request_bytes = [&[0, 0, 0, 10, 0, key, 0, version], correlation_id, &[0, 0]].concat();
+        let request = Pdu {
+            captured: &request_bytes,
+            length: 14,
+            sender: Side::A,
+            ..pdu
+        };
+        analysis.dissect(&request, Pass::First, &mut tape);
     }
     let first = analysis.dissect(&pdu, Pass::First, &mut tape);
     check_tape(&pdu, &tape);

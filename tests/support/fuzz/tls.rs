@@ -38,7 +38,7 @@ pub fn run(input: &[u8]) {
     };
     let Originals { connections, values } = &*ORIGINALS;
     let mut capture = connections[usize::from(*connection) % connections.len()].clone();
-    for damage in damages.chunks_exact(5) {
+    for damage in damages.as_chunks::<5>().0 {
         apply(damage, &mut capture);
     }
 

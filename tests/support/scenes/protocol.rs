@@ -286,8 +286,9 @@ pub fn diagnostics(bytes: &[u8]) -> Vec<(Severity, String)> {
 pub fn with_snap_length(frames: &[Frame], length: usize) -> Vec<u8> {
     let mut file = PcapWriter::new(Vec::new()).expect("writing to a Vec should not fail");
     for (time, bytes) in frames {
-        let packet = PcapPacket::new(*time, bytes.len() as u32, &bytes[..length.min(bytes.len())]);
+        let packet = PcapPacket::new(*time, bytes.len() as u32, &bytes[..length.min(bytes.len())])
+            .expect("the packet should be valid");
         file.write_packet(&packet).expect("writing to a Vec should not fail");
     }
-    file.into_writer()
+    file.into_inner()
 }

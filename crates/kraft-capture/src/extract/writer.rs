@@ -4,12 +4,15 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use pcap_file::pcapng::PcapNgWriter;
 use pcap_file::pcapng::blocks::enhanced_packet::EnhancedPacketBlock;
-use pcap_file::pcapng::blocks::interface_description::{InterfaceDescriptionBlock, InterfaceDescriptionOption};
+use pcap_file::pcapng::blocks::interface_description::{
+    InterfaceDescriptionBlock, InterfaceDescriptionOption, InterfaceTsResolution,
+};
+use pcap_file::pcapng::blocks::opt_common::CommonOption;
 use pcap_file::pcapng::blocks::section_header::{SectionHeaderBlock, SectionHeaderOption};
 use pcap_file::pcapng::blocks::unknown::UnknownBlock;
-use pcap_file::{DataLink, Endianness, PcapError};
+use pcap_file::pcapng::{PcapNgWriteError, PcapNgWriter};
+use pcap_file::{DataLink, Endianness};
 
 use crate::packet::Packet;
 use crate::pcapng::{DECRYPTION_SECRETS_BLOCK, TLS_KEY_LOG};
@@ -25,7 +28,7 @@ impl<W: Write> PacketWriter<W> {
     pub(super) fn new(out: W, comment: &str) -> io::Result<PacketWriter<W>> {
         let header = SectionHeaderBlock {
             endianness: Endianness::Little,
-            options: vec![SectionHeaderOption::Comment(comment.to_owned().into())],
+            options: vec![SectionHeaderOption::Common(CommonOption::Comment(comment.into()))],
             ..SectionHeaderBlock::default()
         };
         Ok(PacketWriter {
@@ -48,7 +51,8 @@ impl<W: Write> PacketWriter<W> {
             interface_id: self.interface_for(packet.link)? as u32,
             // pcapng has no times before 1970.
             timestamp: Duration::from_nanos(packet.time.0.try_into().unwrap_or(0)),
-            original_len: packet.length,
+            // Some programs write a length on the wire that is less than the captured one. pcapng forbids that.
+            original_len: packet.length.max(packet.captured.len() as u32),
             data: Cow::Borrowed(packet.captured),
             options: Vec::new(),
         };
@@ -58,20 +62,17 @@ impl<W: Write> PacketWriter<W> {
 
     pub(super) fn finish(self) -> io::Result<()> {
         let flushed = self.file.into_inner().flush();
-        flushed.map_err(|error| write_error(PcapError::IoError(error)))
+        flushed.map_err(|error| write_error(PcapNgWriteError::Io(error)))
     }
 
     fn interface_for(&mut self, link: DataLink) -> io::Result<usize> {
-        /// pcap-file writes times in nanoseconds, whatever the interface says.
-        const NANOSECONDS: u8 = 9;
-
         if let Some(index) = self.interfaces.iter().position(|known| *known == link) {
             return Ok(index);
         }
         let block = InterfaceDescriptionBlock {
             linktype: link,
             snaplen: 0,
-            options: vec![InterfaceDescriptionOption::IfTsResol(NANOSECONDS)],
+            options: vec![InterfaceDescriptionOption::IfTsResol(InterfaceTsResolution::NANO)],
         };
         self.file.write_pcapng_block(block).map_err(write_error)?;
         self.interfaces.push(link);
@@ -79,9 +80,9 @@ impl<W: Write> PacketWriter<W> {
     }
 }
 
-fn write_error(error: PcapError) -> io::Error {
+fn write_error(error: PcapNgWriteError) -> io::Error {
     match error {
-        PcapError::IoError(error) => io::Error::new(error.kind(), format!("The extract cannot be written: {error}")),
+        PcapNgWriteError::Io(error) => io::Error::new(error.kind(), format!("The extract cannot be written: {error}")),
         other => io::Error::other(other),
     }
 }

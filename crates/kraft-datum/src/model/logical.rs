@@ -228,7 +228,7 @@ fn write_time(time: Time, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     put_digits(nanos, &mut text[9..]);
     let length = match nanos {
         0 => "00:00:00".len(),
-        _ if nanos % NANOS_PER_MICRO == 0 => "00:00:00.000000".len(),
+        _ if nanos.is_multiple_of(NANOS_PER_MICRO) => "00:00:00.000000".len(),
         _ => text.len(),
     };
     f.write_str(std::str::from_utf8(&text[..length]).unwrap_or_default())
@@ -270,9 +270,9 @@ fn write_decimal(unscaled: &[u8], scale: i32, f: &mut fmt::Formatter<'_>) -> fmt
 }
 
 /// The ASCII digits of the magnitude of a big-endian integer in two's complement.
-fn decimal_digits(bytes: &[u8], is_negative: bool) -> SmallVec<[u8; 64]> {
+fn decimal_digits(bytes: &[u8], is_negative: bool) -> SmallVec<u8, 64> {
     // The digits are collected with the least significant one first, and reversed at the end.
-    let mut digits = SmallVec::from_slice(&[0]);
+    let mut digits = SmallVec::from([0]);
     for &byte in bytes {
         multiply_and_add(&mut digits, 256, if is_negative { !byte } else { byte });
     }
@@ -282,7 +282,7 @@ fn decimal_digits(bytes: &[u8], is_negative: bool) -> SmallVec<[u8; 64]> {
     digits.iter().rev().map(|digit| b'0' + digit).collect()
 }
 
-fn multiply_and_add(digits: &mut SmallVec<[u8; 64]>, factor: u32, addend: u8) {
+fn multiply_and_add(digits: &mut SmallVec<u8, 64>, factor: u32, addend: u8) {
     let mut carry = u32::from(addend);
     for digit in digits.iter_mut() {
         carry += u32::from(*digit) * factor;

@@ -18,7 +18,7 @@ pub struct DatumPath {
     /// The path. If it is longer than [`MAX_PATH_LEN`], only a little more than that is kept.
     text: String,
     /// The length of the text at each depth, up to that of the current field.
-    ends: SmallVec<[usize; 16]>,
+    ends: SmallVec<usize, 16>,
 }
 
 impl DatumPath {

@@ -125,7 +125,7 @@ impl<'a> Datum<'a> {
         // The serializer stops with an error when the buffer is full.
         let _ = serde_json::to_writer(&mut out, &self);
         let len = out.position() as usize;
-        SmallVec::from_buf_and_len(out.into_inner(), len)
+        SmallVec::inline_with_length(out.into_inner(), len)
     }
 
     /// The values directly inside this one, each with the values inside it.

@@ -98,7 +98,7 @@ impl<'a> ProtobufReader<'a> {
 
         self.restart()?;
         let own = self.split(0..1)?;
-        let mut numbers = SmallVec::<[u32; 32]>::from_iter(self.fields[own].iter().map(|field| field.number));
+        let mut numbers = SmallVec::<u32, 32>::from_iter(self.fields[own].iter().map(|field| field.number));
         numbers.dedup();
         self.earlier_values += messages.len() * numbers.len() / SEARCHES_PER_VALUE;
         self.check_effort()?;

@@ -75,7 +75,7 @@ fn read_best_fit(reader: &mut ProtobufReader, messages: &[MessageId], table: &Ty
     }
 
     let mut fewest = of_first.clone().unwrap_or(UnknownFields::MAX);
-    let mut best = SmallVec::<[MessageId; 2]>::from_iter(of_first.is_ok().then_some(*first));
+    let mut best = SmallVec::<MessageId, 2>::from_iter(of_first.is_ok().then_some(*first));
     for (at_least, message) in reader.rank(others)? {
         if at_least > fewest {
             break;

@@ -40,7 +40,7 @@ pub struct Episode {
     /// The frames in which the attempts have failed.
     pub(crate) frames: FrameSet,
     /// The findings that explain or describe the episode.
-    pub causes: SmallVec<[FindingId; 2]>,
+    pub causes: SmallVec<FindingId, 2>,
     /// The latest attempts that have failed with the same outcome and error code. Some causes are only reported once
     /// this streak is long enough.
     pub(crate) streak: Occurrences,

@@ -479,10 +479,10 @@ impl Failure {
             self.peak = earlier.peak;
             self.words.clone_from(&earlier.words);
             self.citations.clone_from(&earlier.citations);
-        } else if !self.citations.is_empty() {
-            if let Some(first) = earlier.citations.first() {
-                self.citations.insert(0, first.clone());
-            }
+        } else if !self.citations.is_empty()
+            && let Some(first) = earlier.citations.first()
+        {
+            self.citations.insert(0, first.clone());
         }
         self
     }

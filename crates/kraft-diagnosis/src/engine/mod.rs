@@ -145,7 +145,7 @@ impl Engine {
     }
 
     /// The `causes` whose time span overlaps `period`, or is at most `STALE` away from it.
-    pub(crate) fn causes_during(&self, causes: &[FindingId], period: Period) -> SmallVec<[FindingId; 2]> {
+    pub(crate) fn causes_during(&self, causes: &[FindingId], period: Period) -> SmallVec<FindingId, 2> {
         let findings = causes.iter().filter_map(|id| self.log.get(*id));
         let concurrent = findings.filter(|cause| cause.period().is_near(period, STALE));
         concurrent.map(|cause| cause.id).collect()
@@ -297,10 +297,11 @@ impl Engine {
             }
         };
         // After a restart, a client is redirected for one partition after another.
-        if matches!(episode.failure.detail, Detail::Target(_)) && !episode.failure.is_redirect() {
-            if let Some(past) = &mut Arc::make_mut(&mut sum).past {
-                past.recurring_for = past.recurring_for.max(self.recurs_across_targets(episode, length));
-            }
+        if matches!(episode.failure.detail, Detail::Target(_))
+            && !episode.failure.is_redirect()
+            && let Some(past) = &mut Arc::make_mut(&mut sum).past
+        {
+            past.recurring_for = past.recurring_for.max(self.recurs_across_targets(episode, length));
         }
         self.past.insert(sum);
     }

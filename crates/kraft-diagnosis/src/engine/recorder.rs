@@ -32,7 +32,7 @@ pub struct Recorder<'a> {
     /// The message or event that is checked.
     pub(crate) origin: FindingOrigin,
     /// The rules of the expert items so far.
-    shown: SmallVec<[&'static Rule; 4]>,
+    shown: SmallVec<&'static Rule, 4>,
     /// Whether successes and recoveries do not count, because the receiver of the message has already closed the connection.
     pub(crate) ignores_successes: bool,
 }

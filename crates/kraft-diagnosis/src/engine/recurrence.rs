@@ -44,7 +44,7 @@ impl PastEpisodes {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EpisodeWindow {
     /// The start of each episode, and whether it was more than a blip.
-    starts: SmallVec<[(Timestamp, bool); 1]>,
+    starts: SmallVec<(Timestamp, bool), 1>,
     /// The time since which the window has had too many episodes.
     crowded_since: Option<Timestamp>,
 }

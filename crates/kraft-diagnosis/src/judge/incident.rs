@@ -126,7 +126,7 @@ fn add_consequences<'a>(pieces: &mut [Incident<'a>], consequences: &[&'a JudgedE
 /// Folds each piece under an earlier one with which it shares an entity and its time.
 fn fold<'a>(pieces: Vec<Incident<'a>>, state: &State) -> Vec<Incident<'a>> {
     let mut culprits: Vec<Incident> = Vec::with_capacity(pieces.len());
-    let mut by_entity: HashMap<Entity, SmallVec<[usize; 2]>> = HashMap::default();
+    let mut by_entity: HashMap<Entity, SmallVec<usize, 2>> = HashMap::default();
     for piece in pieces {
         let links = Links::of(&piece.group, state);
         let first_sharing = |entity: &Entity| {

@@ -7,7 +7,7 @@ use kraft_protocol::schema::error_codes::ErrorCode;
 use kraft_protocol::util::{ConnectionId, FindingId, FrameRef, NameTable, PduId, PduRef, TextSink};
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{Occurrences, State};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::component::{Attributes, Component};
 use super::frames::FrameSet;
@@ -45,7 +45,7 @@ impl From<FrameRef> for Location {
 #[derive(Clone, Debug)]
 pub struct Citation {
     /// The messages or frames, in capture order. Never empty.
-    pub places: SmallVec<[Location; 1]>,
+    pub places: SmallVec<Location, 1>,
     /// A few words that hold for each of them: `The group commits offset 3 of orders-0 again`.
     pub reason: Sentence,
 }
@@ -54,14 +54,14 @@ impl Citation {
     /// Cites one message or frame.
     pub fn new(at: impl Into<Location>, reason: impl Into<Sentence>) -> Citation {
         Citation {
-            places: smallvec![at.into()],
+            places: SmallVec::from([at.into()]),
             reason: reason.into(),
         }
     }
 
     /// Cites several messages or frames for the same reason. Returns `None` if there are none.
     pub fn of_all(places: impl IntoIterator<Item: Into<Location>>, reason: impl Into<Sentence>) -> Option<Citation> {
-        let mut places: SmallVec<[Location; 1]> = places.into_iter().map(Into::into).collect();
+        let mut places: SmallVec<Location, 1> = places.into_iter().map(Into::into).collect();
         if places.is_empty() {
             return None;
         }
@@ -354,7 +354,7 @@ impl LoggedFinding {
 }
 
 /// A list of clients. Most findings only affect one.
-pub(crate) type Clients = SmallVec<[ClientKey; 1]>;
+pub(crate) type Clients = SmallVec<ClientKey, 1>;
 
 /// Adds `client` to the list if it has a client id. Only the last `RECENT` entries are checked for a duplicate.
 pub(crate) fn add_client(clients: &mut Clients, client: Option<ClientKey>) {

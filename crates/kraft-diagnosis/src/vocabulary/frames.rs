@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 #[derive(Clone, Debug, Default)]
 pub struct FrameSet {
     /// In ascending order. Empty if `is_unknown`.
-    numbers: SmallVec<[u32; 4]>,
+    numbers: SmallVec<u32, 4>,
     /// The frame with the lowest number.
     first: Option<FrameRef>,
     is_unknown: bool,
@@ -57,7 +57,7 @@ impl FrameSet {
         }
         self.first = self.first.into_iter().chain(other.first).min_by_key(|at| at.frame);
         let is_in_order = self.numbers.last() < other.numbers.first();
-        self.numbers.extend_from_slice(&other.numbers);
+        self.numbers.extend(&other.numbers);
         if !is_in_order {
             // The stable sort merges two sorted runs in linear time.
             #[expect(clippy::stable_sort_primitive)]

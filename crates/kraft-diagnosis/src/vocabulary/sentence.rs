@@ -29,7 +29,7 @@ macro_rules! say {
         let _ = format_args!(concat!($text) $(, $name = "")*);
         $crate::Sentence::new(
             &$crate::Template { text: $text, names: &[$(stringify!($name)),*] },
-            smallvec::smallvec![$($crate::Argument::from($crate::say!(@value $name $($value)?))),*],
+            smallvec::SmallVec::from([$($crate::Argument::from($crate::say!(@value $name $($value)?))),*]),
         )
     }};
     (@value $name:ident) => { $name };
@@ -288,7 +288,7 @@ pub struct Template {
 #[derive(Debug)]
 pub struct Sentence {
     template: &'static Template,
-    values: SmallVec<[Argument; 3]>,
+    values: SmallVec<Argument, 3>,
     certainty: Certainty,
     /// The kind of program that the sentence is for, which decides how settings are named.
     audience: Audience,
@@ -308,7 +308,7 @@ impl Clone for Sentence {
 impl Sentence {
     /// A sentence with the values of its template. Use `say!`.
     #[inline]
-    pub const fn new(template: &'static Template, values: SmallVec<[Argument; 3]>) -> Sentence {
+    pub const fn new(template: &'static Template, values: SmallVec<Argument, 3>) -> Sentence {
         Sentence {
             template,
             values,
@@ -567,7 +567,7 @@ impl From<&'static str> for Sentence {
             text: "{}",
             names: &[""],
         };
-        Sentence::new(&PLAIN, smallvec::smallvec![Argument::Term(text)])
+        Sentence::new(&PLAIN, smallvec::SmallVec::from([Argument::Term(text)]))
     }
 }
 

@@ -262,7 +262,7 @@ impl SettingSource<'_> {
             return;
         }
 
-        let mut list: SmallVec<[&[u8]; 4]> = SmallVec::new();
+        let mut list: SmallVec<&[u8], 4> = SmallVec::new();
         for (field, at, len, value) in values_outside_records(self.body.events()) {
             let Some(index) = row.fields.iter().position(|id| *id == field) else {
                 continue;

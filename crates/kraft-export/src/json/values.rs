@@ -15,13 +15,13 @@ impl Serialize for Address {
         let SocketAddr::V4(address) = self.0 else {
             return serializer.collect_str(&self.0);
         };
-        let mut text = SmallVec::<[u8; 24]>::new();
+        let mut text = SmallVec::<u8, 24>::new();
         let mut number = itoa::Buffer::new();
         for (octet, separator) in address.ip().octets().into_iter().zip(*b"...:") {
-            text.extend_from_slice(number.format(octet).as_bytes());
+            text.extend(number.format(octet).as_bytes());
             text.push(separator);
         }
-        text.extend_from_slice(number.format(address.port()).as_bytes());
+        text.extend(number.format(address.port()).as_bytes());
         serializer.serialize_str(&lossy_text(&text))
     }
 }

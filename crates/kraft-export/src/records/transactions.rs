@@ -194,13 +194,13 @@ impl TransactionLog {
         let Some(write) = TransactionalWrite::of(body, pdu.frame.frame) else {
             return;
         };
-        if let Some((_, open)) = self.find_open(write.producer_id, write.epoch, state) {
-            if !open.is_ending {
-                if pdu.frame.frame > open.last_write.frame {
-                    open.last_write = pdu.frame;
-                }
-                return;
+        if let Some((_, open)) = self.find_open(write.producer_id, write.epoch, state)
+            && !open.is_ending
+        {
+            if pdu.frame.frame > open.last_write.frame {
+                open.last_write = pdu.frame;
             }
+            return;
         }
         let transaction = Transaction {
             host: state.connection(pdu.connection).endpoints[pdu.sender as usize].host,
@@ -254,15 +254,15 @@ impl TransactionLog {
 
     /// Processes a marker that a coordinator sends to a leader. A capture that has one also has the earlier ones.
     fn on_written_marker(&mut self, producer_id: i64, epoch: i16, outcome: TransactionOutcome, state: &State) {
-        if let Some((_, transaction)) = self.find_open(producer_id, epoch.saturating_sub(1), state) {
-            if transaction.has_own_epoch || outcome == TransactionOutcome::Aborted {
-                transaction.outcome = Some(outcome);
-            }
+        if let Some((_, transaction)) = self.find_open(producer_id, epoch.saturating_sub(1), state)
+            && (transaction.has_own_epoch || outcome == TransactionOutcome::Aborted)
+        {
+            transaction.outcome = Some(outcome);
         }
-        if let Some((_, transaction)) = self.find_open(producer_id, epoch, state) {
-            if !transaction.has_own_epoch {
-                transaction.outcome = Some(outcome);
-            }
+        if let Some((_, transaction)) = self.find_open(producer_id, epoch, state)
+            && !transaction.has_own_epoch
+        {
+            transaction.outcome = Some(outcome);
         }
     }
 

@@ -24,7 +24,7 @@ const SESSION_KEY_SIGNATURE: &[u8] = br#"{"key":"#;
 pub(super) fn hide_secrets(tape: &mut Tape, first_event: usize, pdu: &[u8]) {
     // The buffer that offsets refer to, or `None` for the PDU. The stack has that of each surrounding node.
     let mut buffer = None;
-    let mut outer_buffers: SmallVec<[Option<u32>; 16]> = SmallVec::new();
+    let mut outer_buffers: SmallVec<Option<u32>, 16> = SmallVec::new();
     // The bytes that make the current record secret, according to its key.
     let mut signature = None;
     let mut is_config_topic = false;

@@ -401,10 +401,10 @@ impl MessageDecoder<'_, '_, '_> {
             CurrentTopic::Id(id) => id,
             CurrentTopic::Other => return None,
         };
-        if let Some(names) = self.context.names {
-            if let Some((name, _)) = names.topic_name(id) {
-                return CoordinatorTopic::from_name(&names.bytes(name));
-            }
+        if let Some(names) = self.context.names
+            && let Some((name, _)) = names.topic_name(id)
+        {
+            return CoordinatorTopic::from_name(&names.bytes(name));
         }
         let mut decoder = CoordinatorDecoder {
             tape: self.tape,
@@ -624,11 +624,11 @@ impl MessageDecoder<'_, '_, '_> {
                 self.tape
                     .add_fault(header::TAG, at, len, Fault::TagNotInVersion { tag, first });
             }
-            if let Some(before) = previous_tag {
-                if tag <= before {
-                    self.tape
-                        .add_fault(header::TAG, at, len, Fault::TagOrder { tag, before });
-                }
+            if let Some(before) = previous_tag
+                && tag <= before
+            {
+                self.tape
+                    .add_fault(header::TAG, at, len, Fault::TagOrder { tag, before });
             }
             previous_tag = Some(tag);
 

@@ -78,10 +78,10 @@ impl AddressTable {
         if let Some(known) = self.made_up.get(&address) {
             return *known;
         }
-        if let (IpAddr::V6(_), ipv4 @ IpAddr::V4(_)) = (address, address.to_canonical()) {
-            if let IpAddr::V4(new) = self.replace(ipv4) {
-                return new.to_ipv6_mapped().into();
-            }
+        if let (IpAddr::V6(_), ipv4 @ IpAddr::V4(_)) = (address, address.to_canonical())
+            && let IpAddr::V4(new) = self.replace(ipv4)
+        {
+            return new.to_ipv6_mapped().into();
         }
         if address.is_loopback() || address.is_unspecified() || self.kept.contains(&address) {
             return address;

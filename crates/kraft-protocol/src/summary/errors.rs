@@ -128,11 +128,11 @@ fn write_element_noun(message: &MessageSpec, array: &FieldSpec, out: &mut String
         out.push_str("partitions");
         return;
     }
-    if title.ends_with("Results") || title.ends_with("Responses") {
-        if let Some((_, noun)) = RESULT_NOUNS.iter().find(|(part, _)| message.name().contains(part)) {
-            out.push_str(noun);
-            return;
-        }
+    if (title.ends_with("Results") || title.ends_with("Responses"))
+        && let Some((_, noun)) = RESULT_NOUNS.iter().find(|(part, _)| message.name().contains(part))
+    {
+        out.push_str(noun);
+        return;
     }
     out.extend(title.chars().map(|letter| letter.to_ascii_lowercase()));
 }

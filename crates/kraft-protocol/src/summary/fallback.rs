@@ -59,9 +59,9 @@ fn write_first_element(
         if let Some(first) = view.structs(array_ord).next() {
             write_struct_summary(message.field_id(array_ord + 1), &first, None, names, out);
         }
-    } else if element.style == FieldStyle::Plain {
-        if let Some(first) = view.values(array_ord).next() {
-            write_value(element, &first, names, out);
-        }
+    } else if element.style == FieldStyle::Plain
+        && let Some(first) = view.values(array_ord).next()
+    {
+        write_value(element, &first, names, out);
     }
 }

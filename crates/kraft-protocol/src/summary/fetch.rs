@@ -176,12 +176,12 @@ pub(crate) fn snapshot_response(response: FetchSnapshotResponse, context: &Summa
     if let Some((end, epoch)) = first.snapshot_id().and_then(|id| id.end_offset().zip(id.epoch())) {
         let _ = write!(out, " snapshot {end}-{epoch}");
     }
-    if let (Some(size), Some(position)) = (first.size(), first.position()) {
-        if !failed {
-            let length = first.unaligned_records().unwrap_or_default().length;
-            let _ = write!(out, ", {length} of {size} bytes from {position}");
-            records::write_count_and_types(&first.untyped(), out);
-        }
+    if let (Some(size), Some(position)) = (first.size(), first.position())
+        && !failed
+    {
+        let length = first.unaligned_records().unwrap_or_default().length;
+        let _ = write!(out, ", {length} of {size} bytes from {position}");
+        records::write_count_and_types(&first.untyped(), out);
     }
     if let Some(leader) = first.current_leader() {
         phrases::write_leader(leader.leader_id(), leader.leader_epoch(), out);

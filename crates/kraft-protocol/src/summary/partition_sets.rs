@@ -16,7 +16,7 @@ const MAX_TOPICS: usize = 4;
 
 /// Writes numbers in ascending order, with ranges for consecutive ones: `[0-2, 5]`. Three dots stand for the rest.
 pub(crate) fn write_indexes(indexes: impl Iterator<Item = i64>, out: &mut String) {
-    let mut indexes: SmallVec<[i64; 64]> = indexes.collect();
+    let mut indexes: SmallVec<i64, 64> = indexes.collect();
     indexes.sort_unstable();
     indexes.dedup();
 

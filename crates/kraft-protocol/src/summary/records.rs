@@ -30,7 +30,7 @@ pub fn write_item(id: FieldId, view: &StructView, is_produced: bool, names: &Nam
 }
 
 /// The first bytes of the JSON of a key or value, which are more than a label shows.
-pub type JsonStart = SmallVec<[u8; 128]>;
+pub type JsonStart = SmallVec<u8, 128>;
 
 /// Decodes the bytes of a value, or of a key if the flag is set. Returns `None` if there is no schema that fits.
 pub type PayloadDecoder<'a> = &'a mut dyn FnMut(&[u8], bool) -> Option<JsonStart>;

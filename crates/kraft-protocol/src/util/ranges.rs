@@ -11,7 +11,7 @@ const MAX_RANGES: usize = 16;
 #[derive(Clone, Debug, Default)]
 pub struct OffsetRanges {
     /// In ascending order, and neither overlapping nor adjacent.
-    ranges: SmallVec<[Range<i64>; 1]>,
+    ranges: SmallVec<Range<i64>, 1>,
     /// The end of the ranges that had to be forgotten. Nothing is known about the offsets before it.
     forgotten_until: Option<i64>,
 }

@@ -205,7 +205,7 @@ impl ConnectionCount {
             self.ids.retain(|id| state.has_connection(*id));
         }
 
-        if self.total % (self.open.len() / Self::MAX_EXACT + 1) == 0 {
+        if self.total.is_multiple_of(self.open.len() / Self::MAX_EXACT + 1) {
             self.open.retain(|id| state.is_open_at(*id, pdu.frame_ref.frame));
             self.max_open = self.max_open.max(self.open.len() + 1);
         }

@@ -187,10 +187,11 @@ impl NodeRow {
             let separator = if index > 0 { " or " } else { "" };
             let _ = write!(out.text, "{separator}(kraft.request and {field} == {node})");
         }
-        if let Some(address) = self.address {
-            if fields.is_empty() && address.port > 0 {
-                write_server_filter(address, state, out);
-            }
+        if let Some(address) = self.address
+            && fields.is_empty()
+            && address.port > 0
+        {
+            write_server_filter(address, state, out);
         }
     }
 }
@@ -316,16 +317,16 @@ impl Table for QuorumTable {
 
     fn add_pdu(&mut self, pdu: &TappedPdu, state: &State) {
         let nodes = pdu.nodes(state);
-        if let Some(row) = self.row(nodes.client, pdu.frame_ref) {
-            if pdu.direction == Direction::Request {
-                row.count_request(pdu);
-            }
+        if let Some(row) = self.row(nodes.client, pdu.frame_ref)
+            && pdu.direction == Direction::Request
+        {
+            row.count_request(pdu);
         }
         // The server gets its row with a request already, in case it never responds.
-        if let Some(row) = self.row(nodes.server, pdu.frame_ref) {
-            if pdu.direction == Direction::Response {
-                row.count_response(pdu);
-            }
+        if let Some(row) = self.row(nodes.server, pdu.frame_ref)
+            && pdu.direction == Direction::Response
+        {
+            row.count_response(pdu);
         }
 
         for (id, change) in state.timeline.changes.caused_by(pdu.id) {

@@ -72,10 +72,10 @@ impl Report {
         if !rows.is_empty() {
             let sorted = section.sorted(rows);
             let mut table = TextTable::new(section, &sorted, rows, width);
-            if let Some(width) = width {
-                if lines.is_for_terminal() {
-                    table.shorten_names(width);
-                }
+            if let Some(width) = width
+                && lines.is_for_terminal()
+            {
+                table.shorten_names(width);
             }
             table.add_to("", lines);
             let mut notes = Lines::new(Style { width, ..Style::PLAIN });

@@ -64,10 +64,11 @@ impl LaneBuilder {
     pub(super) fn add_pdu(&mut self, pdu: &TappedPdu, state: &State) {
         let nodes = pdu.nodes(state);
         let time = pdu.frame_ref.time;
-        if pdu.direction == Direction::Request && pdu.is_replication() {
-            if let Some(node) = nodes.client {
-                self.track(TrackKey::Node(node)).current_state = LaneState::Follower;
-            }
+        if pdu.direction == Direction::Request
+            && pdu.is_replication()
+            && let Some(node) = nodes.client
+        {
+            self.track(TrackKey::Node(node)).current_state = LaneState::Follower;
         }
 
         // A node that starts up fetches the whole history of each broker from the metadata log. Only the final state
@@ -152,10 +153,10 @@ impl LaneBuilder {
     }
 
     fn end_leadership(&mut self, key: TrackKey) {
-        if let Some(track) = self.tracks.get_mut(&key) {
-            if track.current_state == LaneState::Leader {
-                track.current_state = LaneState::Active;
-            }
+        if let Some(track) = self.tracks.get_mut(&key)
+            && track.current_state == LaneState::Leader
+        {
+            track.current_state = LaneState::Active;
         }
     }
 

@@ -59,10 +59,11 @@ impl MetricsBuilder {
         if pdu.traffic.error.is_some() {
             totals.errors = 1;
         }
-        if !pdu.is_replication() && !pdu.waits_for_group() {
-            if let Some(latency) = pdu.latency() {
-                totals.latency.add(latency);
-            }
+        if !pdu.is_replication()
+            && !pdu.waits_for_group()
+            && let Some(latency) = pdu.latency()
+        {
+            totals.latency.add(latency);
         }
         self.totals.add(pdu.frame_ref.time, totals);
     }

@@ -214,7 +214,7 @@ impl<'a> GroupRequest<'a> {
     }
 
     /// The members that leave the group with this request. An admin client may remove several at once.
-    pub fn leaving_members(&self) -> SmallVec<[LeavingMember<'a>; 1]> {
+    pub fn leaving_members(&self) -> SmallVec<LeavingMember<'a>, 1> {
         let mut leaving = SmallVec::new();
         if self.action == MemberAction::Leave && !self.member_id.is_empty() {
             leaving.push(LeavingMember {

@@ -93,7 +93,7 @@ pub enum LogRecord {
 }
 
 /// The `node.id`s of voters.
-pub(crate) type VoterIds = SmallVec<[i32; 8]>;
+pub(crate) type VoterIds = SmallVec<i32, 8>;
 
 /// A record, and its position in the metadata log.
 #[derive(Clone, Debug, PartialEq)]
@@ -177,10 +177,11 @@ pub fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<LogEntry>
             TapeEvent::Open { field, .. } => {
                 let source = sources.last().copied().unwrap_or_default();
                 sources.push(source);
-                if is_record(field) && entries.len() < MAX_ENTRIES {
-                    if let Some(record) = read_record(field, &tape.events()[index..], source, names) {
-                        entries.push(position.entry(record));
-                    }
+                if is_record(field)
+                    && entries.len() < MAX_ENTRIES
+                    && let Some(record) = read_record(field, &tape.events()[index..], source, names)
+                {
+                    entries.push(position.entry(record));
                 }
             }
             TapeEvent::Close => {

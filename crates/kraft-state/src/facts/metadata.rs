@@ -162,7 +162,7 @@ pub struct BrokerList {
 impl BrokerList {
     /// Reads a Metadata response.
     pub fn read(response: MetadataResponse, names: &NameTable) -> BrokerList {
-        let mut sorted: SmallVec<[BrokerAddress; 8]> = brokers(response).collect();
+        let mut sorted: SmallVec<BrokerAddress, 8> = brokers(response).collect();
         sorted.sort_unstable();
         sorted.dedup();
 
@@ -220,7 +220,7 @@ pub struct TopicLayout {
     /// The highest number of replicas that a partition has.
     pub replicas: u32,
     /// The ids of the brokers that lead partitions, in ascending order; `None` if there are too many to keep.
-    pub leaders: Option<SmallVec<[i32; 4]>>,
+    pub leaders: Option<SmallVec<i32, 4>>,
     /// The number of partitions without a leader.
     pub offline: u32,
     /// The number of partitions whose ISR lacks a replica.

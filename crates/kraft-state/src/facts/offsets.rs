@@ -78,11 +78,11 @@ pub fn committed_offsets(
         let offsets = read_values(group.topics(), names, |partition| partition.committed_offset());
         groups.push((name, offsets));
     }
-    if groups.is_empty() {
-        if let Some(name) = requested {
-            let offsets = read_values(response.topics(), names, |partition| partition.committed_offset());
-            groups.push((name, offsets));
-        }
+    if groups.is_empty()
+        && let Some(name) = requested
+    {
+        let offsets = read_values(response.topics(), names, |partition| partition.committed_offset());
+        groups.push((name, offsets));
     }
     groups
 }

@@ -47,7 +47,7 @@ pub struct PartitionEntry<'a> {
 }
 
 /// Reads the partitions in a message. Other types than those of this module have none.
-pub fn read_partitions(message: StructView<'_>) -> SmallVec<[PartitionEntry<'_>; 4]> {
+pub fn read_partitions(message: StructView<'_>) -> SmallVec<PartitionEntry<'_>, 4> {
     let mut partitions = SmallVec::new();
     let Some(message) = message.cast::<DataMessage>() else {
         return partitions;

@@ -18,7 +18,7 @@ pub(crate) const MAX_DIRECTORIES: usize = 64;
 const MAX_FEATURES: usize = 64;
 
 /// The ids of a broker's log directories. Up to two need no allocation.
-pub(crate) type Directories = SmallVec<[[u8; 16]; 2]>;
+pub(crate) type Directories = SmallVec<[u8; 16], 2>;
 
 /// The addresses that identify the sender of a registration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,7 +128,7 @@ impl Registration {
         let incarnation = request.incarnation_id()?;
         let listener = first_listener(request.into(), names).unwrap_or(Endpoint::UNKNOWN);
         let directories = request.log_dirs().take(MAX_DIRECTORIES);
-        let mut features = SmallVec::<[_; 8]>::new();
+        let mut features = SmallVec::<_, 8>::new();
         for listed in request.features().take(MAX_FEATURES) {
             if let Some(feature) = SupportedFeature::read(listed, names) {
                 features.push(feature);

@@ -13,7 +13,7 @@ const MAX_REPLICAS: usize = 32;
 /// The leader id of a partition that has no leader.
 pub const NO_LEADER: i32 = -1;
 
-pub(crate) type BrokerIds = SmallVec<[i32; 4]>;
+pub(crate) type BrokerIds = SmallVec<i32, 4>;
 
 /// The replicas and the ISR of one partition, according to one message or record.
 #[derive(Clone, Debug, PartialEq)]

@@ -109,7 +109,7 @@ pub struct TopicTraffic {
     /// For a Produce request: the batches whose header was captured.
     pub codecs: BatchCodecs,
     /// The CRCs of the record batches.
-    pub batch_checksums: SmallVec<[u32; 4]>,
+    pub batch_checksums: SmallVec<u32, 4>,
 }
 
 /// The parts of a message that the tables count.
@@ -120,9 +120,9 @@ pub struct MessageTraffic {
     /// The groups in an OffsetFetch response. A monitoring tool asks for many at once.
     pub fetched_groups: Vec<Name>,
     /// The topics with records, acknowledgments or errors.
-    pub topics: SmallVec<[TopicTraffic; 1]>,
+    pub topics: SmallVec<TopicTraffic, 1>,
     /// All topics whose partitions the message lists, also those without records and errors.
-    pub named_topics: SmallVec<[Name; 2]>,
+    pub named_topics: SmallVec<Name, 2>,
     /// The first error code of a response, at any depth. Routine error codes do not count.
     pub error: Option<i16>,
     /// The errors of a response, each once for its topic or group.
@@ -277,7 +277,7 @@ fn counted_topic(id_or_name: &FoundValue, names: &NameTable) -> Option<Name> {
 }
 
 /// The topics of which a Fetch request lists partitions.
-fn requested_topics(request: StructView, names: &NameTable) -> SmallVec<[Name; 2]> {
+fn requested_topics(request: StructView, names: &NameTable) -> SmallVec<Name, 2> {
     let Some(request) = request.cast::<DataMessage>() else {
         return SmallVec::new();
     };
@@ -320,10 +320,10 @@ impl TopicTraffic {
                 traffic.produced.completed += u64::from(answered);
             }
             traffic.bytes = traffic.bytes.saturating_add(partition.size);
-            if usage == TopicUse::Produce {
-                if let Some(batch) = partition.first_batch() {
-                    traffic.codecs.add(BatchCodecs::of_batch(batch.codec_of_any_format()));
-                }
+            if usage == TopicUse::Produce
+                && let Some(batch) = partition.first_batch()
+            {
+                traffic.codecs.add(BatchCodecs::of_batch(batch.codec_of_any_format()));
             }
             let records = match usage {
                 TopicUse::Produce => partition.record_count(),

@@ -84,13 +84,12 @@ impl State {
 
     /// The client's side of a stream. Returns `None` unless the stream is dissected, or its server is known to be Kafka's.
     fn kafka_client_of(&self, stream: &TcpStream, connection: Option<&Connection>) -> Option<Side> {
-        if let Some(connection) = connection {
-            if connection.client.is_some()
+        if let Some(connection) = connection
+            && (connection.client.is_some()
                 || connection.tls.reader.has_started()
-                || connection.transport.is_kafka_at(u32::MAX)
-            {
-                return Some(connection.likely_client());
-            }
+                || connection.transport.is_kafka_at(u32::MAX))
+        {
+            return Some(connection.likely_client());
         }
         let route = stream.route(Side::A);
         let initiator = route.initiator();

@@ -83,7 +83,7 @@ pub fn silent_voters<'a>(
     cluster: Name,
     now: Timestamp,
     state: &'a State,
-) -> Option<(SmallVec<[i32; 8]>, &'a NodeProgress)> {
+) -> Option<(SmallVec<i32, 8>, &'a NodeProgress)> {
     if message.error != 0 || !matches!(message.content, QuorumContent::FetchResponse { .. }) {
         return None;
     }
@@ -126,7 +126,7 @@ pub struct LostLeader {
     pub period: LeaderlessPeriod,
     /// The voters that have sent nothing in that period. Empty unless the remaining voters are known not to be a
     /// majority.
-    pub silent_voters: SmallVec<[i32; 8]>,
+    pub silent_voters: SmallVec<i32, 8>,
 }
 
 /// Detects a message that shows that the quorum has been without a leader for too long.

@@ -105,10 +105,10 @@ impl State {
             return;
         };
         let sender = Senders::Host(connection.endpoints[side as usize].host);
-        if !connection.parties.has_confirmed_cluster() {
-            if let Some(evidence) = self.find_cluster(connection.client_key(side, request), server) {
-                self.connection_mut(id).parties.clusters.set(request, evidence);
-            }
+        if !connection.parties.has_confirmed_cluster()
+            && let Some(evidence) = self.find_cluster(connection.client_key(side, request), server)
+        {
+            self.connection_mut(id).parties.clusters.set(request, evidence);
         }
 
         // If a name has turned out to exist in several clusters, its state starts anew in each cluster and lacks the

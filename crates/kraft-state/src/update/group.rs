@@ -131,10 +131,10 @@ fn on_join_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mu
 fn on_member_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequest, state: &mut State) {
     let group = state.groups.entry(pending.group);
     // The member may have joined before the capture began.
-    if let Some(id) = pending.member {
-        if !request.is_standalone_commit() {
-            group.members.record(id, new_member(pending, facts));
-        }
+    if let Some(id) = pending.member
+        && !request.is_standalone_commit()
+    {
+        group.members.record(id, new_member(pending, facts));
     }
 
     let Some(partitions) = request.assigned_partitions(&state.names) else {
@@ -231,24 +231,24 @@ pub(super) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
         rebalance::on_success(facts, request, response, assigned.as_ref(), state);
         on_success(facts, request, response, state);
         record_protocol(facts, request, response, state);
-        if assigned.is_some() || response.may_hide_assignment() {
-            if let Some(id) = request.member.or_else(|| MemberId::of(response.member_id)) {
-                let is_shared = facts.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id;
-                let at = if is_shared { None } else { Some(facts.pdu_ref()) };
-                let group = state.groups.entry(request.group);
-                group.members.record_assignment(id, assigned, at);
-            }
+        if (assigned.is_some() || response.may_hide_assignment())
+            && let Some(id) = request.member.or_else(|| MemberId::of(response.member_id))
+        {
+            let is_shared = facts.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id;
+            let at = if is_shared { None } else { Some(facts.pdu_ref()) };
+            let group = state.groups.entry(request.group);
+            group.members.record_assignment(id, assigned, at);
         }
     } else {
         rebalance::on_error(facts, request, response, state);
         on_error(facts, request, error, state);
     }
     // A successful commit does not clear the last error, because a member may still commit after it was told to rejoin.
-    if error != 0 || facts.kind.id != OFFSET_COMMIT_RESPONSE.id {
-        if let Some(id) = request.member {
-            let members = &mut state.groups.entry(request.group).members;
-            members.record_error(id, if error == 0 { None } else { Some(error) });
-        }
+    if (error != 0 || facts.kind.id != OFFSET_COMMIT_RESPONSE.id)
+        && let Some(id) = request.member
+    {
+        let members = &mut state.groups.entry(request.group).members;
+        members.record_error(id, if error == 0 { None } else { Some(error) });
     }
     record_state(&mut state.groups, request.group, facts.now);
     // A commit records the lag after its offsets are applied.
@@ -273,10 +273,10 @@ fn record_protocol(facts: &Facts, request: &PendingGroupRequest, response: &Grou
     if !response.listed_members().is_empty() {
         group.record_protocol(protocol);
     }
-    if group.protocol == Some(protocol) {
-        if let Some(assignor) = response.assignor() {
-            group.assignor = Some(state.names.intern(NameKind::Keyword, assignor));
-        }
+    if group.protocol == Some(protocol)
+        && let Some(assignor) = response.assignor()
+    {
+        group.assignor = Some(state.names.intern(NameKind::Keyword, assignor));
     }
 }
 
@@ -287,10 +287,10 @@ fn on_error(facts: &Facts, request: &PendingGroupRequest, error: i64, state: &mu
     }
     if error == REBALANCE_IN_PROGRESS {
         group.record_rebalancing(facts.client, facts.pdu_ref());
-    } else if UNKNOWN_MEMBER_ERRORS.contains(&error) || DUPLICATE_INSTANCE_ERRORS.contains(&error) {
-        if let Some(id) = request.member {
-            group.members.remove(id);
-        }
+    } else if (UNKNOWN_MEMBER_ERRORS.contains(&error) || DUPLICATE_INSTANCE_ERRORS.contains(&error))
+        && let Some(id) = request.member
+    {
+        group.members.remove(id);
     }
 }
 

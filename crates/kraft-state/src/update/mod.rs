@@ -53,10 +53,10 @@ const LOOKUP_REQUESTS: [u16; 3] = [
 /// Records which broker and cluster a message is about. The checks need that, so this comes before them.
 #[inline]
 pub fn apply_identity(facts: &Facts, state: &mut State) {
-    if facts.direction == Direction::Request {
-        if let Some(broker) = AnyMessage::from(facts.message).broker_id() {
-            state.capture.pdus.set_named_broker(facts.id, broker);
-        }
+    if facts.direction == Direction::Request
+        && let Some(broker) = AnyMessage::from(facts.message).broker_id()
+    {
+        state.capture.pdus.set_named_broker(facts.id, broker);
     }
     if let MessageContent::Heartbeat(heartbeat) = facts.content {
         state.separate_namesake(heartbeat, facts.server);
@@ -99,10 +99,10 @@ pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
         }
         let member = info.group_request().cloned();
         info = RequestInfo::Commit(Box::new(PendingCommit { commit, member }));
-    } else if let RequestInfo::Commit(pending) = facts.request_info {
-        if facts.is_complete {
-            progress::on_commit_response(facts, pending, state);
-        }
+    } else if let RequestInfo::Commit(pending) = facts.request_info
+        && facts.is_complete
+    {
+        progress::on_commit_response(facts, pending, state);
     }
 
     if let Some((message, cluster)) = facts.quorum_message {
@@ -206,14 +206,14 @@ fn apply_other(facts: &Facts, state: &mut State) -> RequestInfo {
         _ => {}
     }
     client::record_topic_ids(facts, state);
-    if facts.is_complete {
-        if let RequestInfo::Admin(requested) = facts.request_info {
-            // This response may have revealed the name of a topic id. Merge first, so that a deletion that the metadata log
-            // has recorded by id is recognized as the same change.
-            merge_named_topics(facts.id, state);
-            for change in admin::confirmed(facts.message, requested, &state.names) {
-                state.record_requested_change(change, facts);
-            }
+    if facts.is_complete
+        && let RequestInfo::Admin(requested) = facts.request_info
+    {
+        // This response may have revealed the name of a topic id. Merge first, so that a deletion that the metadata log
+        // has recorded by id is recognized as the same change.
+        merge_named_topics(facts.id, state);
+        for change in admin::confirmed(facts.message, requested, &state.names) {
+            state.record_requested_change(change, facts);
         }
     }
     RequestInfo::Other

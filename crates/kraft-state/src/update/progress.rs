@@ -361,7 +361,7 @@ pub(super) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: 
         }
     }
 
-    let mut advanced = SmallVec::<[(TopicPartition, i64); 8]>::new();
+    let mut advanced = SmallVec::<(TopicPartition, i64), 8>::new();
     let mut total = CommitProgress::default();
     for (target, offset) in accepted {
         let committed = CommittedOffset { offset, by, response };
@@ -451,7 +451,7 @@ fn commit_sender(response: &Facts, pending: &PendingCommit) -> Option<(ClientKey
 }
 
 /// The offsets of a commit for which its response has no error.
-fn accepted_offsets(response: &Facts, pending: &PendingCommit, state: &State) -> SmallVec<[(TopicPartition, i64); 8]> {
+fn accepted_offsets(response: &Facts, pending: &PendingCommit, state: &State) -> SmallVec<(TopicPartition, i64), 8> {
     let failed: HashSet<TopicPartition> = response
         .errors
         .errors
@@ -613,10 +613,10 @@ fn compare_appends(
     if is_truncated && !state.may_be_deleted(target.topic, previous.response.time, append.server) {
         let truncation = Truncation::between((client, previous), (client, append));
         state.partitions.truncations.get_or_insert_with(target, || truncation);
-    } else if !state.partitions.truncations.is_empty() {
-        if let Some(truncation) = state.partitions.truncations.get_mut(&target) {
-            truncation.record_append(append);
-        }
+    } else if !state.partitions.truncations.is_empty()
+        && let Some(truncation) = state.partitions.truncations.get_mut(&target)
+    {
+        truncation.record_append(append);
     }
 }
 

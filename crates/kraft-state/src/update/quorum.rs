@@ -118,10 +118,10 @@ impl QuorumUpdater<'_> {
             return;
         }
 
-        if let Some(cluster) = request.cluster {
-            if CLUSTER_ID_ACCEPTED.contains(&self.message.error) {
-                self.state.record_accepted_cluster(cluster, facts, facts.id);
-            }
+        if let Some(cluster) = request.cluster
+            && CLUSTER_ID_ACCEPTED.contains(&self.message.error)
+        {
+            self.state.record_accepted_cluster(cluster, facts, facts.id);
         }
         self.state
             .activity_mut(self.state.cluster_at(facts.server))
@@ -157,10 +157,10 @@ impl QuorumUpdater<'_> {
     /// Applies the message to the quorum, its nodes and the connection.
     fn apply(&mut self) {
         if let Some((id, requester)) = self.identify_requester() {
-            if matches!(self.message.content, QuorumContent::FetchRequest { .. }) {
-                if let Some(fetch) = log_fetch(self.facts) {
-                    self.state.cluster.quorum_nodes.record_fetch(id, fetch);
-                }
+            if matches!(self.message.content, QuorumContent::FetchRequest { .. })
+                && let Some(fetch) = log_fetch(self.facts)
+            {
+                self.state.cluster.quorum_nodes.record_fetch(id, fetch);
             }
             // A duplicate is rejected, so its messages say nothing about the quorum.
             if requester.is_duplicate {

@@ -96,14 +96,14 @@ fn on_join_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroup
     state.groups.rebalances.expect(pending.group, start, timeout);
     state.groups.rebalances.record_joiner(pending.group, pending.member);
 
-    if let Some(id) = pending.member {
-        if request.owns_partitions() {
-            state
-                .groups
-                .rebalances
-                .join_stages
-                .insert(id, JoinStage::KeepsPartitions);
-        }
+    if let Some(id) = pending.member
+        && request.owns_partitions()
+    {
+        state
+            .groups
+            .rebalances
+            .join_stages
+            .insert(id, JoinStage::KeepsPartitions);
     }
 }
 
@@ -184,10 +184,10 @@ pub(super) fn on_error(facts: &Facts, request: &PendingGroupRequest, response: &
     }
 
     state.groups.rebalances.withdraw(request.group, facts.request);
-    if error == MEMBER_ID_REQUIRED {
-        if let Some(id) = MemberId::of(response.member_id) {
-            state.groups.rebalances.join_stages.insert(id, JoinStage::GotMemberId);
-        }
+    if error == MEMBER_ID_REQUIRED
+        && let Some(id) = MemberId::of(response.member_id)
+    {
+        state.groups.rebalances.join_stages.insert(id, JoinStage::GotMemberId);
     }
 }
 

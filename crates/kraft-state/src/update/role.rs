@@ -109,10 +109,10 @@ pub(super) fn on_request(evidence: &RoleEvidence, id: ConnectionId, state: &mut 
     let parties = &mut state.connection_mut(id).parties;
     parties.role_proven_by = Some(evidence.key);
     parties.roles.set(evidence.request, role);
-    if let Some(client) = state.clients.all.peek_mut(&key) {
-        if role != ClientRole::Application || client.role.is_none() {
-            client.role = Some(role);
-        }
+    if let Some(client) = state.clients.all.peek_mut(&key)
+        && (role != ClientRole::Application || client.role.is_none())
+    {
+        client.role = Some(role);
     }
 }
 

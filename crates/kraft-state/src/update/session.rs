@@ -22,10 +22,10 @@ pub(super) fn on_api_versions_request(facts: &Facts, request: ApiVersionsRequest
 
     // For an old server, a client repeats the request in a version that has no software name.
     let is_fallback = software.is_none() && state.connection(facts.connection).session.has_sent_api_versions;
-    if let Some(client) = state.clients.all.get_mut(&facts.client) {
-        if !is_fallback {
-            client.library = Some(library);
-        }
+    if let Some(client) = state.clients.all.get_mut(&facts.client)
+        && !is_fallback
+    {
+        client.library = Some(library);
     }
 
     let session = &mut state.connection_mut(facts.connection).session;

@@ -111,10 +111,10 @@ impl State {
 
     fn record_deletion(&mut self, topic: Option<Name>, response: &Facts) {
         let cluster = self.connection(response.connection).parties.cluster();
-        if [DELETE_TOPICS_RESPONSE.id, METADATA_RESPONSE.id].contains(&response.kind.id) {
-            if let Some(topic) = topic {
-                self.partitions.lifetimes.absences.insert(topic, response.now);
-            }
+        if [DELETE_TOPICS_RESPONSE.id, METADATA_RESPONSE.id].contains(&response.kind.id)
+            && let Some(topic) = topic
+        {
+            self.partitions.lifetimes.absences.insert(topic, response.now);
         }
         let topic = topic.map_or(DeletedTopic::Unnamed, |topic| self.as_deleted_topic(topic));
         for key in [topic, DeletedTopic::Any] {

@@ -41,10 +41,10 @@ pub(super) fn private_directory() -> io::Result<PathBuf> {
         ))
     };
 
-    if let Err(error) = DirBuilder::new().mode(0o700).create(&path) {
-        if error.kind() != ErrorKind::AlreadyExists {
-            return Err(reject(&error));
-        }
+    if let Err(error) = DirBuilder::new().mode(0o700).create(&path)
+        && error.kind() != ErrorKind::AlreadyExists
+    {
+        return Err(reject(&error));
     }
     let metadata = fs::symlink_metadata(&path).map_err(|error| reject(&error))?;
     let is_private = metadata.is_dir() && metadata.uid() == user && metadata.mode() & 0o077 == 0;

@@ -16,7 +16,7 @@ pub(super) fn is_title(line: &str) -> bool {
 
 /// Whether a word consists of pairs of hex digits.
 pub(super) fn is_pairs(word: &str) -> bool {
-    !word.is_empty() && word.len() % 2 == 0 && word.bytes().all(|byte| byte.is_ascii_hexdigit())
+    !word.is_empty() && word.len().is_multiple_of(2) && word.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// The digits after `0x`, or `None` if the word has no such prefix.

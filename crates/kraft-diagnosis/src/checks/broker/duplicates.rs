@@ -11,7 +11,7 @@ pub(crate) fn for_duplicates<T: Copy + PartialEq>(
     values: impl Iterator<Item = (ByteRange, T)>,
     mut found: impl FnMut(ByteRange, T),
 ) {
-    let mut seen = SmallVec::<[T; 8]>::new();
+    let mut seen = SmallVec::<T, 8>::new();
     for (place, value) in values.take(COMPARED) {
         if seen.contains(&value) {
             found(place, value);

@@ -62,7 +62,7 @@ pub(super) fn lacks_metadata_version(registration: &Registration, context: &Cont
 }
 
 /// The finalized level of each feature, and the response that has it.
-pub(super) fn finalized_levels(context: &Context) -> SmallVec<[(Name, i64, PduId); 8]> {
+pub(super) fn finalized_levels(context: &Context) -> SmallVec<(Name, i64, PduId), 8> {
     if let Some((response, levels)) = &context.session.finalized_features {
         return levels
             .iter()

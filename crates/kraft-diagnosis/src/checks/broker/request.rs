@@ -288,11 +288,11 @@ fn zk_migration(request: BrokerRegistrationRequest, out: &mut Recorder) {
 fn rack_missing(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     let Some(rack) = request.rack_field() else { return };
     let has_rack = rack.text().is_some_and(|rack| !rack.is_empty());
-    if let (false, Some((other, seen))) = (has_rack, cluster(context).and_then(|cluster| cluster.with_rack)) {
-        if Some(other) != id(context.facts) {
-            let cause = say!("No rack, but broker {other} has one", other);
-            out.report(RACK_MISSING.at(rack.range(), cause, "Check broker.rack").citing(seen));
-        }
+    if let (false, Some((other, seen))) = (has_rack, cluster(context).and_then(|cluster| cluster.with_rack))
+        && Some(other) != id(context.facts)
+    {
+        let cause = say!("No rack, but broker {other} has one", other);
+        out.report(RACK_MISSING.at(rack.range(), cause, "Check broker.rack").citing(seen));
     }
 }
 

@@ -478,17 +478,16 @@ fn epoch_changed(context: &Context, response: BrokerRegistrationResponse, out: &
     let found = response.broker_epoch_field();
     if let (Some(before), Some(found), Some((NONE, _)), Some((_, id))) =
         (before, found, context.facts.error, context.subject)
+        && found.int() != Some(before.epoch)
     {
-        if found.int() != Some(before.epoch) {
-            let cause = say!(
-                "Broker {id} has a new epoch without a restart: heartbeats with the old one will be rejected with \
+        let cause = say!(
+            "Broker {id} has a new epoch without a restart: heartbeats with the old one will be rejected with \
                      STALE_BROKER_EPOCH (77)",
-                id
-            );
-            let finding = EPOCH_CHANGED
-                .at(found.range(), cause, "See KAFKA-16952")
-                .citing(before.response);
-            out.report_for(HEARTBEATS, finding);
-        }
+            id
+        );
+        let finding = EPOCH_CHANGED
+            .at(found.range(), cause, "See KAFKA-16952")
+            .citing(before.response);
+        out.report_for(HEARTBEATS, finding);
     }
 }

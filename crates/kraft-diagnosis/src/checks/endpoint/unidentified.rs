@@ -232,10 +232,11 @@ fn record(observation: &Observation, state: &State, out: &mut Finalizer) {
             let mut failure =
                 FailedStep::of_lookups(lookups, &state.names).failures(client_host, server, lookups.messages);
             failure.symptom = &NAME_UNRESOLVED;
-            if let Some((_, remedy)) = failure.words.as_deref_mut() {
-                if is_like_broker(&lookups.name) && lookups.kind != DnsKind::Query {
-                    *remedy = CHECK_SPELLING;
-                }
+            if let Some((_, remedy)) = failure.words.as_deref_mut()
+                && is_like_broker(&lookups.name)
+                && lookups.kind != DnsKind::Query
+            {
+                *remedy = CHECK_SPELLING;
             }
             out.failure(
                 Component::Endpoint { client_host, server },

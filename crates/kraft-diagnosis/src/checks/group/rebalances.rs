@@ -104,10 +104,10 @@ pub(super) fn follow_storm(name: Name, group: &ConsumerGroup, state: &State, out
     let calm = state.now - series.all.last.time;
     if calm >= MAX_NORMAL_WAIT {
         out.recovery(Component::Group(name), Detail::Whole, any_of(&[&REBALANCE_STORM]));
-    } else if calm < MIN_SUSTAINED_TIME {
-        if let Some(failure) = rebalance_storm(name, group, state) {
-            out.stall(Component::Group(name), failure);
-        }
+    } else if calm < MIN_SUSTAINED_TIME
+        && let Some(failure) = rebalance_storm(name, group, state)
+    {
+        out.stall(Component::Group(name), failure);
     }
 }
 

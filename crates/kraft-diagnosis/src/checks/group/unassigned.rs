@@ -35,14 +35,13 @@ const MAX_CHECKED: usize = 200;
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     // A consumer that has exited early was no batch job if the next one keeps running.
     out.revise(&[&GROUP_ABANDONED], |episode, _| {
-        if let Some(group) = episode.component.group().and_then(|name| state.groups.all.get(&name)) {
-            if group
+        if let Some(group) = episode.component.group().and_then(|name| state.groups.all.get(&name))
+            && group
                 .members
                 .recent()
                 .any(|(_, member)| !has_lived_at_most(member, WINDOW))
-            {
-                episode.refute(Circumstance::MayBeIntended);
-            }
+        {
+            episode.refute(Circumstance::MayBeIntended);
         }
         true
     });

@@ -28,7 +28,7 @@ pub(super) fn at_end(out: &mut Finalizer) {
 
 /// Returns the first contradiction in a response.
 pub fn check(response: &CheckedPdu, view: MetadataResponse) -> Option<Finding> {
-    let mut brokers: SmallVec<[i32; 16]> = view.brokers().filter_map(|broker| broker.node_id()).collect();
+    let mut brokers: SmallVec<i32, 16> = view.brokers().filter_map(|broker| broker.node_id()).collect();
     brokers.sort_unstable();
     for topic in view.topics() {
         let count = topic.partitions().declared_len()?;

@@ -112,7 +112,7 @@ pub(super) fn at_end(successes: &ClientSuccesses, out: &mut Finalizer) {
         if violation.failure.first.pdu <= stall.failure.last.pdu
             && stall.failure.first.at.time - violation.failure.last.at.time <= RESPONSE_TIMEOUT
         {
-            stall.causes.extend_from_slice(&violation.causes);
+            stall.causes.extend(&violation.causes);
         }
         true
     });

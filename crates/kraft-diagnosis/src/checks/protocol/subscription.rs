@@ -59,7 +59,7 @@ pub(super) fn at_end(out: &mut Finalizer) {
             let follows = violation.failure.first.at.frame <= episode.failure.last.at.frame
                 && episode.failure.first.at.time - violation.failure.last.at.time <= WINDOW;
             if follows {
-                episode.causes.extend_from_slice(&violation.causes);
+                episode.causes.extend(&violation.causes);
             }
         }
         true

@@ -21,10 +21,11 @@ fn report_of(frames: impl IntoIterator<Item = Frame>, snap_length: usize) -> Rep
     };
     let mut file = PcapWriter::with_header(Vec::new(), header).expect("writing to a Vec should not fail");
     for (time, bytes) in frames {
-        let packet = PcapPacket::new(time, bytes.len() as u32, &bytes[..bytes.len().min(snap_length)]);
+        let packet = PcapPacket::new(time, bytes.len() as u32, &bytes[..bytes.len().min(snap_length)])
+            .expect("the packet should be valid");
         file.write_packet(&packet).expect("writing to a Vec should not fail");
     }
-    report_from(&file.into_writer()[..]).expect("the capture should be valid")
+    report_from(&file.into_inner()[..]).expect("the capture should be valid")
 }
 
 /// Whether a TCP frame is sent to the lower of its two ports.

@@ -181,7 +181,7 @@ fn after_long_prefix(rest: &[u8], length: usize) -> Option<Framed<'_>> {
         return None;
     }
     // After a small long, the first byte of the next number would be the last one of the id.
-    let may_be_numbers = length % size_of::<i32>() == 0 && id % 256 == 0;
+    let may_be_numbers = length.is_multiple_of(size_of::<i32>()) && id % 256 == 0;
     Some(Framed {
         is_clear: !may_be_numbers,
         ..Framed::new(Framing::LongPrefix, Some(SchemaId::GlobalId(id.into())), data)

@@ -1,6 +1,6 @@
 //! Reads how a key or value in Protobuf names its message among those of its schema.
 
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::framing::{Framed, Framing};
 use crate::bytes::{ByteReader, zigzag_decode};
@@ -12,7 +12,7 @@ const MAX_INDEXES: u32 = 100;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MessageType<'a> {
     /// Confluent: the position in the file, then that inside this message, and so on. There is at least one.
-    Indexes(SmallVec<[u32; 4]>),
+    Indexes(SmallVec<u32, 4>),
     /// Apicurio: the name, usually without its package.
     Name(&'a str),
     /// AWS Glue: the position among all messages of the file, sorted by their full names.
@@ -44,7 +44,7 @@ fn split_indexes(data: &[u8]) -> Option<(MessageType<'_>, &[u8])> {
     let mut reader = ByteReader::from_slice(data);
     let mut next = || u32::try_from(zigzag_decode(reader.varint().ok()?.value)).ok();
     let indexes = match next()? {
-        0 => smallvec![0],
+        0 => SmallVec::from([0]),
         count @ 1..=MAX_INDEXES => (0..count).map(|_| next()).collect::<Option<_>>()?,
         _ => return None,
     };

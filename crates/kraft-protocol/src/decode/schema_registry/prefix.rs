@@ -45,7 +45,7 @@ fn may_be_numbers(bytes: &[u8]) -> bool {
     // A time in milliseconds has the same first bytes as an id of Confluent Cloud.
     let is_long = bytes.len() == size_of::<i64>();
     // For example, Kafka Streams puts the time of a window after an integer key.
-    let are_several = bytes.len() % size_of::<i32>() == 0 && matches!(bytes, [_, _, _, _, 0, 0, ..]);
+    let are_several = bytes.len().is_multiple_of(size_of::<i32>()) && matches!(bytes, [_, _, _, _, 0, 0, ..]);
     is_long || are_several
 }
 

@@ -263,7 +263,9 @@ fn topic_of(path: &str) -> String {
 fn fields(line: &str) -> BTreeMap<String, String> {
     let words: Vec<&str> = line.split(' ').collect();
     words
-        .chunks_exact(2)
+        .as_chunks::<2>()
+        .0
+        .iter()
         .map(|pair| (pair[0].trim_end_matches(':').to_owned(), pair[1].to_owned()))
         .collect()
 }

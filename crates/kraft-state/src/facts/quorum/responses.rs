@@ -137,7 +137,7 @@ pub(crate) struct DescribedReplica {
 }
 
 /// The voters in a DescribeQuorum response, followed by the observers.
-pub(crate) fn replicas(response: DescribeQuorumResponse) -> SmallVec<[DescribedReplica; 8]> {
+pub(crate) fn replicas(response: DescribeQuorumResponse) -> SmallVec<DescribedReplica, 8> {
     let Some(partition) = log_partition(response.topics()) else {
         return SmallVec::new();
     };

@@ -24,7 +24,7 @@ pub(crate) const MAX_CONNECTIONS: usize = 8;
 #[derive(Clone, Debug, Default)]
 pub struct Client {
     /// The most recent connections, newest first.
-    pub connections: SmallVec<[ConnectionId; MAX_CONNECTIONS]>,
+    pub connections: SmallVec<ConnectionId, MAX_CONNECTIONS>,
     /// The role that its requests have proven. Once a client is known as a node, it never becomes an application again.
     pub(crate) role: Option<ClientRole>,
     /// The topic in the last Metadata request that named exactly one.

@@ -109,7 +109,7 @@ pub struct FencedPeriod {
 #[derive(Clone, Debug, Default)]
 pub struct Broker {
     /// The recent processes, oldest first.
-    pub(super) processes: SmallVec<[ProcessId; 2]>,
+    pub(super) processes: SmallVec<ProcessId, 2>,
     /// The status according to the last controller response or metadata record.
     pub status: BrokerStatus,
     /// The PDUs that show the status. `None` if it is only known from records that were written before the capture.

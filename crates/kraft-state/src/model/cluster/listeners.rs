@@ -23,7 +23,7 @@ pub(crate) struct Listener {
 #[derive(Debug, Default)]
 pub(crate) struct Listeners {
     /// The last owner in each cluster, in the order of their requests.
-    by_address: Cache<Endpoint, SmallVec<[Listener; 1]>, MAX_ADDRESSES>,
+    by_address: Cache<Endpoint, SmallVec<Listener, 1>, MAX_ADDRESSES>,
 }
 
 impl Listeners {

@@ -66,10 +66,10 @@ impl MetadataLog {
     pub(crate) fn apply(&mut self, entry: &LogEntry, connection: ConnectionId, pdu: PduId) {
         self.has_records = true;
         let is_new = self.progress.advance(entry, connection);
-        if let LogRecord::FeatureLevel { feature, level } = entry.record {
-            if is_new || self.feature_levels.get(&feature).is_none() {
-                self.feature_levels.insert(feature, (level, pdu));
-            }
+        if let LogRecord::FeatureLevel { feature, level } = entry.record
+            && (is_new || self.feature_levels.get(&feature).is_none())
+        {
+            self.feature_levels.insert(feature, (level, pdu));
         }
     }
 }

@@ -110,7 +110,7 @@ struct RespondingController {
 /// The controllers of a cluster that have responded to registrations or heartbeats.
 #[derive(Clone, Debug, Default)]
 pub struct Controllers {
-    nodes: SmallVec<[RespondingController; 4]>,
+    nodes: SmallVec<RespondingController, 4>,
     /// The first NOT_CONTROLLER response since any controller last returned something else.
     first_not_controller: Option<PduId>,
 }

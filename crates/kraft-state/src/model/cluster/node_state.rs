@@ -143,7 +143,7 @@ pub struct NodeState {
     /// The votes that the node has received in its latest successful round.
     granted_votes: GrantedVotes,
     /// The last vote that each voter has denied to the node.
-    denied_votes: SmallVec<[DeniedVote; 4]>,
+    denied_votes: SmallVec<DeniedVote, 4>,
     /// The votes rejected by voters that follow another leader, since the node last fetched or received a vote.
     pub rejected_votes: Option<RejectedVotes>,
     /// The last epoch in which the node stopped being the leader without announcing it.

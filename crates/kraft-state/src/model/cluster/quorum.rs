@@ -60,11 +60,11 @@ pub struct Quorum {
     /// The latest epoch in which a response has had a high watermark.
     high_watermark_epoch: Option<i32>,
     /// The ids of the voters; empty while they are unknown.
-    voters: SmallVec<[i32; 8]>,
+    voters: SmallVec<i32, 8>,
     /// The message that lists the voters.
     voters_pdu: Option<PduId>,
     /// The nodes that have taken part in elections. Only needed while the voters are unknown.
-    electors: SmallVec<[i32; 8]>,
+    electors: SmallVec<i32, 8>,
     leaderless: Option<LeaderlessPeriod>,
     /// The time at which a voter has last kept its leader although a candidate was in a later epoch.
     candidate_ignored_at: Option<Timestamp>,

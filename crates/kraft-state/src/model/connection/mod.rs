@@ -76,7 +76,7 @@ pub(crate) struct RoutineRequest {
 }
 
 /// The partitions of a request, in its order.
-pub type RequestedPartitions = SmallVec<[PartitionKey; 1]>;
+pub type RequestedPartitions = SmallVec<PartitionKey, 1>;
 
 /// A TCP connection on which Kafka messages or TLS records were seen.
 #[derive(Debug)]

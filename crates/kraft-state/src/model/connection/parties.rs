@@ -163,7 +163,7 @@ impl ClientRole {
 
 /// A value that seldom changes, stored with the PDU at which each change happened.
 #[derive(Clone, Debug)]
-pub struct ValueHistory<T>(SmallVec<[(PduId, T); 1]>);
+pub struct ValueHistory<T>(SmallVec<(PduId, T), 1>);
 
 impl<T> Default for ValueHistory<T> {
     fn default() -> ValueHistory<T> {

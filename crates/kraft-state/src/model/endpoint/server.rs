@@ -227,10 +227,10 @@ impl Servers {
         if is_configured_port && !is_common_broker_port(port) {
             return Some(ServerKind::ConfiguredPort);
         }
-        if let Some(&controller_port) = host.and_then(|host| self.controller_ports.get(&host)) {
-            if is_common_controller_port(port) || may_be_typo_of(port, controller_port) {
-                return Some(ServerKind::NearControllerPort(controller_port));
-            }
+        if let Some(&controller_port) = host.and_then(|host| self.controller_ports.get(&host))
+            && (is_common_controller_port(port) || may_be_typo_of(port, controller_port))
+        {
+            return Some(ServerKind::NearControllerPort(controller_port));
         }
         if is_common_controller_port(port) || self.any_controller_ports.get(&port).is_some() {
             return Some(ServerKind::UsualPort);

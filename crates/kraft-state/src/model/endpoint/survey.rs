@@ -203,10 +203,8 @@ impl Survey {
             probe => probe.filter(|probe| probe.is_next(header, tracked.sender)),
         };
         let is_complete = segment.captured.len() == header.length as usize && !tracked.analysis.follows_gap();
-        if is_complete {
-            if let Some(probe) = probe {
-                return self.follow_handshake(probe, payload, segment, ends);
-            }
+        if is_complete && let Some(probe) = probe {
+            return self.follow_handshake(probe, payload, segment, ends);
         }
 
         // Without the whole handshake, a record of application data is all that can be recognized.

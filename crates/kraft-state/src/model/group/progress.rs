@@ -230,10 +230,10 @@ impl GroupProgress {
         if takes_other {
             std::mem::swap(self, &mut other);
         }
-        if let Some(later) = other.committed {
-            if Some(later.response.pdu) > offset_seen_in(self) {
-                self.record_fetched_offset(later.offset, LogEnd::default(), later.response);
-            }
+        if let Some(later) = other.committed
+            && Some(later.response.pdu) > offset_seen_in(self)
+        {
+            self.record_fetched_offset(later.offset, LogEnd::default(), later.response);
         }
         if fetched_at(&other) > fetched_at(self) {
             self.fetch_trend = other.fetch_trend;

@@ -382,10 +382,10 @@ impl Rebalances {
         }
 
         let previous = self.index_of(group, generation - 1).map(|index| &self.stored[index]);
-        if let Some(previous) = previous.filter(|previous| previous.lists_all_members) {
-            if let Some(trigger) = self.stored[index].trigger_since(previous) {
-                self.explain(group, generation, trigger);
-            }
+        if let Some(previous) = previous.filter(|previous| previous.lists_all_members)
+            && let Some(trigger) = self.stored[index].trigger_since(previous)
+        {
+            self.explain(group, generation, trigger);
         }
         self.evict();
     }

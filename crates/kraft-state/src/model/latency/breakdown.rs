@@ -204,7 +204,7 @@ pub struct LatencyBreakdown {
     /// The counters that only apply to Fetch responses.
     pub fetches: FetchCounters,
     /// The id of each follower that was the last to replicate some records, and the time spent waiting for it.
-    pub followers: SmallVec<[(i32, TimeDelta); 1]>,
+    pub followers: SmallVec<(i32, TimeDelta), 1>,
     /// The other requests that were queued for long behind a Fetch request, with their total queue time.
     pub behind_fetch: Option<Box<TimedResponses>>,
     /// The latest run of slow requests.

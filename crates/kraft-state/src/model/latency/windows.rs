@@ -115,10 +115,10 @@ impl LatencyWindows {
             if period.exchanges.duration() >= MIN_SLOW_PERIOD {
                 self.periods.insert(period.exchanges.first.pdu, (period.clone(), false));
             }
-        } else if let Some(period) = self.growing.remove(&window.client) {
-            if let Some((_, has_ended)) = self.periods.get_mut(&period.exchanges.first.pdu) {
-                *has_ended = window.is_conclusive();
-            }
+        } else if let Some(period) = self.growing.remove(&window.client)
+            && let Some((_, has_ended)) = self.periods.get_mut(&period.exchanges.first.pdu)
+        {
+            *has_ended = window.is_conclusive();
         }
     }
 

@@ -114,7 +114,7 @@ pub struct ReaderAccount {
     redelivered: Option<(u64, i64)>,
     offsets: OffsetRanges,
     /// The producer id of each open transaction, and the number of its records that were delivered.
-    transactions: SmallVec<[(i64, u64); 1]>,
+    transactions: SmallVec<(i64, u64), 1>,
     /// The last response, unless the capture lacks a part of it.
     pub cursor: Option<Cursor>,
 }

@@ -69,7 +69,7 @@ struct Pairing {
 
 #[derive(Debug, Default)]
 struct UnnamedFetches {
-    ids: SmallVec<[Name; 2]>,
+    ids: SmallVec<Name, 2>,
     pairings: Vec<Pairing>,
 }
 

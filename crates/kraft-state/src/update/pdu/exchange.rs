@@ -58,10 +58,10 @@ impl<'a> DecodedPdu<'a> {
             if body.kind.id == PRODUCE_REQUEST.id && self.expects_response {
                 state.partitions.appends.on_request(id, self.partitions);
             }
-        } else if body.kind.id == PRODUCE_RESPONSE.id {
-            if let Some(request) = self.dissection.request {
-                state.partitions.appends.on_response(request, self.partitions);
-            }
+        } else if body.kind.id == PRODUCE_RESPONSE.id
+            && let Some(request) = self.dissection.request
+        {
+            state.partitions.appends.on_response(request, self.partitions);
         }
     }
 
@@ -86,17 +86,17 @@ impl<'a> DecodedPdu<'a> {
         } else {
             settle_copy(self.pdu, state);
         }
-        if self.is_request() {
-            if let Some((key, _)) = self.dissection.api {
-                let evidence = RoleEvidence {
-                    request: self.new_pdu.id,
-                    sender: self.pdu.sender,
-                    key,
-                    body: self.body.as_ref().map(|body| &body.view),
-                    is_complete: pending.is_complete,
-                };
-                role::on_request(&evidence, self.pdu.connection, state);
-            }
+        if self.is_request()
+            && let Some((key, _)) = self.dissection.api
+        {
+            let evidence = RoleEvidence {
+                request: self.new_pdu.id,
+                sender: self.pdu.sender,
+                key,
+                body: self.body.as_ref().map(|body| &body.view),
+                is_complete: pending.is_complete,
+            };
+            role::on_request(&evidence, self.pdu.connection, state);
         }
         is_original
     }

@@ -157,10 +157,10 @@ impl Dissection {
     /// throttle time may have been misread. It then only counts if the client has paused for an earlier throttle time
     /// on this connection.
     pub fn has_credible_throttle(&self, tape: &Tape, connection: &Connection) -> bool {
-        if let ThrottleDoubt::ConfirmedBy(request) = connection.validation.throttle_doubt {
-            if self.id > Some(request) {
-                return true;
-            }
+        if let ThrottleDoubt::ConfirmedBy(request) = connection.validation.throttle_doubt
+            && self.id > Some(request)
+        {
+            return true;
         }
         let is_trailing = |fault| matches!(fault, Fault::TrailingBytes { .. });
         tape.find_fault(schema::holds_records, is_trailing).is_none()
