@@ -13,7 +13,7 @@ Each scene creates two captures of the same traffic:
   NAME.pcap or NAME.pcapng   captured on the host, on several interfaces
   NAME-once.pcap             captured on one interface, which each request passes once
 
-Requirements: Linux, root, a JDK, Maven or an unpacked Kafka (--kafka-home), ip, nft, haproxy, tcpdump and dumpcap.
+Requirements: Linux, root, JDK 25, Maven or an unpacked Kafka (--kafka-home), ip, nft, haproxy, tcpdump and dumpcap.
 """
 
 import argparse

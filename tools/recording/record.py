@@ -8,9 +8,9 @@ controllers' ports (or on those that the scenario defines), and stops all proces
   NAME.log.json              the broker registrations of the run according to Kafka's own logs, with the log lines
   NAME.dump.txt              the metadata log of one node, printed by Kafka's own tool (only for some scenarios)
 
-Requirements: a JDK (tested with 17 and 25), Maven or an unpacked Kafka of the right version (--kafka-home), and dumpcap
+Requirements: Python 3.15, JDK 25, Maven or an unpacked Kafka of the right version (--kafka-home), and dumpcap
 or tcpdump with permission to capture. Scenarios with TLS also need editcap, and those that run a program of clients/
-need its library (see README.md).
+need its library (see README.md). Kafka before 3.9 runs on the JDK in JAVA_17_HOME if that is set; for SASL, it must be.
 """
 
 import argparse
@@ -36,6 +36,7 @@ from scenarios import COMMON, CONTROLLER, FIRST_BROKER, PASSWORD, ROLES, SCENARI
 
 # ------------------------------------------------------------------------------------------------ limits and names
 
+OLDEST_JAVA = 25
 HEAP = "-Xmx320m"
 LARGEST_CAPTURE = 300_000  # bytes; tests read these files often, and git keeps every version of them
 START_SECONDS, STOP_SECONDS = 90, 30
@@ -46,7 +47,7 @@ CLIENTS = ("org.apache.kafka:kafka-clients:{version}",)  # of releases that are 
 LOG_BINDINGS = {  # what Kafka's start scripts add so that its log appears, by major version
     "0": "org.slf4j:slf4j-reload4j:1.7.36",
     "3": "org.slf4j:slf4j-reload4j:1.7.36",
-    "4": "org.apache.logging.log4j:log4j-slf4j-impl:2.24.3",
+    "4": "org.apache.logging.log4j:log4j-slf4j-impl:2.26.1",
 }
 TLS_AGENT = "name.neykov:extract-tls-secrets:4.0.0"  # a Java agent that writes a key log file
 
@@ -110,10 +111,27 @@ def tool(name, remedy):
     return path
 
 
-def java_tool(name):
-    """The path of a program of the JDK: of JAVA_HOME if that is set."""
+def is_old(version):
+    """Whether the SASL of a Kafka version calls Subject.getSubject, which Java 25 does not support."""
+    return [int(part) for part in version.split(".")[:2]] < [3, 9]
+
+
+def java_tool(name, kafka=None):
+    """The path of a program of the JDK: of JAVA_17_HOME for an old Kafka, or of JAVA_HOME, if these are set."""
+    if kafka and is_old(kafka) and (home := os.environ.get("JAVA_17_HOME")):
+        if (found := shutil.which(name, path=Path(home) / "bin")) is None:
+            raise RecordingError(f"JAVA_17_HOME is {home}, which has no bin/{name}")
+        return found
     found = shutil.which(name, path=Path(os.environ.get("JAVA_HOME", "none")) / "bin")
-    return found or tool(name, "install a JDK, 17 for example, or set JAVA_HOME")
+    return found or tool(name, f"install JDK {OLDEST_JAVA}, or set JAVA_HOME")
+
+
+def check_java():
+    """Raise a RecordingError if the JDK is too old."""
+    path = java_tool("java")
+    found = re.search(r' version "(\d+)', subprocess.run([path, "-version"], capture_output=True, text=True).stderr)
+    if not found or int(found[1]) < OLDEST_JAVA:
+        raise RecordingError(f"{path} is not Java {OLDEST_JAVA} or newer: install that JDK, or set JAVA_HOME")
 
 
 def run(command, what):
@@ -162,7 +180,7 @@ class Releases:
         folder = self.folder / f"programs-{version}"
         if not folder.exists():
             sources = [JAVA / "Client.java"] if major(version) == "0" else sorted(JAVA.glob("*.java"))
-            run([java_tool("javac"), "-d", folder, "-cp", classpath, *sources], "compiling java/")
+            run([java_tool("javac", version), "-d", folder, "-cp", classpath, *sources], "compiling java/")
         return f"{folder}{os.pathsep}{classpath}"
 
     def tls_agent(self):
@@ -231,7 +249,7 @@ def java(version, classpath, folder, *more):
     option = "log4j2.configurationFile" if major(version) == "4" else "log4j.configuration"
     log4j = folder / "log4j.properties"
     log4j.write_text(LOG4J["4" if major(version) == "4" else "3"].format(log=folder / "kafka.log"))
-    return [java_tool("java"), HEAP, f"-D{option}=file:{log4j}", "-cp", classpath, *map(str, more)]
+    return [java_tool("java", version), HEAP, f"-D{option}=file:{log4j}", "-cp", classpath, *map(str, more)]
 
 
 class Tools:
@@ -724,7 +742,12 @@ def ports_of(run_):
 
 def check_the_machine(names, port, work):
     """Find out what is missing now rather than after minutes."""
-    java_tool("java")
+    check_java()
+    for name in names:
+        scenario = SCENARIOS[name]
+        has_sasl = any("SASL_" in str(value) for value in scenario.config.values())
+        if has_sasl and is_old(scenario.kafka) and not os.environ.get("JAVA_17_HOME"):
+            raise RecordingError(f"{name} uses SASL, for which Kafka {scenario.kafka} needs JDK 17: set JAVA_17_HOME")
     if any(SCENARIOS[name].tls or SCENARIOS[name].frames for name in names):
         tool("editcap", WIRESHARK_TOOLS)
     with capturing([port], work / "trial.pcap"):

@@ -3,7 +3,7 @@
 
 usage: broker_configs.py
 
-The plugin shows the value of a broker config only if its name is in that file. The program needs Maven and a JDK 17 or newer.
+The plugin shows the value of a broker config only if its name is in that file. The program needs Maven and JDK 25 or newer.
 It asks each release in RELEASES for its definitions. A name that is a password in any of them is left out.
 """
 import subprocess
