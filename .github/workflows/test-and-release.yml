@@ -15,9 +15,11 @@ jobs:
   pull-request:
     if: github.event_name == 'pull_request'
     runs-on: ubuntu-24.04
-    container: {image: "rust:1.95-bookworm", options: --privileged} # as for `linux`
+    container: {image: "rust:1.100-bookworm", options: --privileged} # as for `linux`
     steps:
       - uses: actions/checkout@v6
+      - uses: astral-sh/setup-uv@v7
+      - run: uv python install && dirname "$(uv python find)" >> "$GITHUB_PATH"
       - run: rustup component add clippy rustfmt
       - run: .ci/run
 
@@ -26,12 +28,16 @@ jobs:
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     # The tests of cost have numbers only for this Rust and for Debian 12's Wireshark (tests/instructions.txt).
-    container: {image: "rust:1.95-bookworm", options: --privileged}
+    container: {image: "rust:1.100-bookworm", options: --privileged}
     steps:
       - uses: actions/checkout@v6
       - uses: mamba-org/setup-micromamba@v3
-      - run: rustup component add clippy rustfmt
-      - run: .ci/run lint test gui spark bench sweeps fuzz no-plugin installed 4.0 4.4 windows
+      - uses: astral-sh/setup-uv@v7
+      - run: uv python install && dirname "$(uv python find)" >> "$GITHUB_PATH" # the version in .python-version
+      - uses: actions/setup-java@v5
+        with: {distribution: temurin, java-version: "25"}
+      - run: rustup component add clippy rustfmt rust-src && rustup target add aarch64-unknown-linux-gnu
+      - run: .ci/run lint test gui spark bench sweeps fuzz no-plugin installed 4.0 4.4 arm64 windows
         env: {KRAFT_CHROOTS: target/chroots}
       - uses: actions/upload-artifact@v6
         with: {name: texts-stable, path: target/chroots/texts}
@@ -41,6 +47,7 @@ jobs:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v6
+      - run: rustup toolchain install 1.100 && rustup default 1.100
       - run: ./install.sh
       - run: ./install.sh --test
 
@@ -50,21 +57,21 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: EmbarkStudios/cargo-deny-action@v2
-        with: {arguments: --locked, command: check licenses}
+        with: {rust-version: "1.100", arguments: --locked, command: check licenses}
 
   advisories:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v6
       - uses: EmbarkStudios/cargo-deny-action@v2
-        with: {arguments: --locked, command: check advisories}
+        with: {rust-version: "1.100", arguments: --locked, command: check advisories}
 
   unstable:
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
-    container: {image: "debian:12", options: --privileged}
+    container: {image: "rust:1.100-bookworm", options: --privileged}
     steps:
-      - run: apt-get update && apt-get install --yes git ca-certificates
+      - run: apt-get update # the chroot gets its mirror from these lists
       - uses: actions/checkout@v6
       - run: .ci/matrix 4.6
         env: {KRAFT_CHROOTS: target/chroots}
@@ -81,16 +88,16 @@ jobs:
       - uses: actions/upload-artifact@v6
         with: {name: headers, path: target/headers}
 
-  # The archive is built with an old glibc, so that it runs on most systems. The LLVM is that of this Rust.
+  # The archive is built with an old glibc, so that it runs on most systems.
   linux-archive:
     needs: headers
     runs-on: ubuntu-24.04
-    container: "rust:1.95-bookworm"
+    container: "rust:1.100-bookworm"
     steps:
       - uses: actions/checkout@v6
       - uses: actions/download-artifact@v7
         with: {name: headers, path: target/headers}
-      - run: apt-get update && apt-get install --yes --no-install-recommends llvm-22
+      - run: rustup component add llvm-tools
       - run: packaging/release linux target/headers/*
       - uses: actions/upload-artifact@v6
         with: {name: files-linux, path: target/release-files}
@@ -98,9 +105,9 @@ jobs:
   windows-archive:
     needs: headers
     runs-on: ubuntu-24.04
-    container: "debian:13"
+    container: "rust:1.100-trixie"
     steps:
-      - run: apt-get update && apt-get install --yes git ca-certificates
+      - run: rustup component add rust-src
       - uses: actions/checkout@v6
       - uses: actions/download-artifact@v7
         with: {name: headers, path: target/headers}
@@ -111,12 +118,10 @@ jobs:
   static:
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
-    container: "debian:13"
+    container: "rust:1.100-trixie"
     steps:
-      - run: dpkg --add-architecture arm64 && apt-get update
-      - run: >-
-          apt-get install --yes --no-install-recommends git ca-certificates cargo gcc libc6-dev llvm-19 libclang-rt-19-dev
-          gcc-aarch64-linux-gnu libc6-dev-arm64-cross libstd-rust-dev:arm64
+      - run: apt-get update && apt-get install --yes --no-install-recommends gcc-aarch64-linux-gnu libc6-dev-arm64-cross
+      - run: rustup component add llvm-tools && rustup target add aarch64-unknown-linux-gnu
       - uses: actions/checkout@v6
       - run: packaging/static aarch64
       - run: KRAFT_PROFILE=target/static/files/kraftshark.profdata packaging/static
@@ -167,6 +172,7 @@ jobs:
         with: {name: headers, path: target/headers}
       - uses: actions/download-artifact@v7
         with: {path: target/texts, pattern: "texts-*", merge-multiple: true}
+      - run: rustup toolchain install 1.100 && rustup default 1.100
       - run: brew install pkgconf glib
       - run: packaging/macos/build target/headers/*
       - run: unzip target/release-files/*.zip -d target
