@@ -1,7 +1,8 @@
 //! Tests that the number of instructions for a message does not grow.
 
+use std::fs;
+use std::path::Path;
 use std::process::Command;
-use std::{env, fs};
 
 use kraft_testing::{fetch_responses, registration};
 
@@ -11,8 +12,7 @@ use crate::harness::instructions::{CountChange, Valgrind, classify_count, compar
 #[ignore = "slow"]
 fn the_decoder_needs_no_more_instructions() {
     let valgrind = Valgrind::require();
-    let tests = env::current_exe().expect("the test program has a path");
-    let program = tests.with_file_name("../examples/kraft-work");
+    let program = Path::new(env!("CARGO_BIN_EXE_kraftshark")).with_file_name("examples/kraft-work");
     let folder = tempfile::tempdir().expect("the temporary folder should be writable");
     let messages = [
         ("request", registration::request()),

@@ -8,6 +8,7 @@ use std::sync::OnceLock;
 use std::{env, fs, process};
 
 use kraft_report::{EVENTS_TAP, Tap};
+use kraft_testing::corpus::list_folder;
 use serde_json::{Value, json};
 
 /// The id of the user `nobody`. Debian's Wireshark, like others, does not load personal plugins for root.
@@ -305,11 +306,22 @@ pub(crate) fn stdout_and_stderr(output: Output, command_line: &[&str]) -> (Strin
     (text(output.stdout), stderr)
 }
 
-/// The bytes of the plugin that cargo has built next to the test program.
+/// The bytes of the plugin that cargo has built for the test program.
+///
+/// Cargo does not tell a test where that is. Each build of this package has a folder `HASH/out`, and the right one has used the
+/// same output of the build script as the tests. If there are several, the newest cannot be out of date.
 pub(crate) fn plugin() -> Vec<u8> {
-    let program = env::current_exe().expect("the test program has a path");
-    let path = program.with_file_name("libkraft.so");
-    fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+    let of_build_script = env!("OUT_DIR");
+    let builds = Path::new(of_build_script).ancestors().nth(2);
+    let folders = list_folder(builds.expect("OUT_DIR ends with HASH/out"));
+    let plugins = folders.iter().map(|folder| folder.join("out/libkraft.so"));
+    let is_of_this_build = |plugin: &PathBuf| {
+        fs::read_to_string(plugin.with_file_name("kraft.d")).is_ok_and(|inputs| inputs.contains(of_build_script))
+    };
+    let newest = plugins
+        .filter(is_of_this_build)
+        .max_by_key(|plugin| plugin.metadata().and_then(|file| file.modified()).ok());
+    fs::read(newest.expect("cargo should have built the plugin")).expect("the plugin should be readable")
 }
 
 /// Creates a new world-readable home folder for this test program. Also removes those of programs that have exited.
