@@ -199,15 +199,17 @@ fn filled(api: &Api, direction: Direction, version: i16) -> Bytes {
 }
 
 fn filled_heartbeat(version: i16) -> BrokerHeartbeatRequest {
-    let heartbeat = BrokerHeartbeatRequest::default()
+    let mut heartbeat = BrokerHeartbeatRequest::default()
         .with_broker_id(BrokerId(1))
         .with_broker_epoch(7)
         .with_want_fence(true);
-    if version < 1 {
-        heartbeat
-    } else {
-        heartbeat.with_offline_log_dirs(vec![uuid::Uuid::from_u128(3)])
+    if version >= 1 {
+        heartbeat.offline_log_dirs = vec![uuid::Uuid::from_u128(3)];
     }
+    if version >= 2 {
+        heartbeat.cordoned_log_dirs = Some(vec![uuid::Uuid::from_u128(4)]);
+    }
+    heartbeat
 }
 
 fn filled_api_versions(version: i16) -> ApiVersionsResponse {
