@@ -138,6 +138,50 @@ fn tls_1_3_needs_no_client_hello() {
     assert_eq!(report_of(&capture).capture.messages, messages);
 }
 
+/// The key log that Java writes if the servers send tickets: no master secret has an id that is on the wire.
+fn with_made_up_session_ids(key_log: &str) -> String {
+    let mut lines = String::new();
+    let mut masters = Vec::new();
+    for line in key_log.lines() {
+        if !line.starts_with("RSA ") && !line.starts_with("CLIENT_RANDOM ") {
+            let _ = writeln!(lines, "{line}");
+            continue;
+        }
+        // A resumed session has the secret of the first, and gets no line.
+        let master = line.rsplit([' ', ':']).next().expect("a line has a secret");
+        if !masters.contains(&master) {
+            masters.push(master);
+        }
+    }
+    assert!(!masters.is_empty());
+    for (number, master) in masters.iter().rev().enumerate() {
+        let _ = writeln!(lines, "RSA Session-ID:{number:064x} Master-Key:{master}");
+    }
+    lines
+}
+
+#[test]
+fn a_master_secret_is_found_although_its_session_id_is_not_on_the_wire() {
+    for path in [VARIETY, "captures/tls/resumed.pcapng"] {
+        let mut capture = parts_of(path);
+        let expected = report_of(&capture);
+        capture.key_log = with_made_up_session_ids(&capture.key_log);
+        let report = report_of(&capture);
+        assert_eq!(texts(&report.not_read), texts(&expected.not_read), "{path}");
+        assert_eq!(report.capture, expected.capture, "{path}");
+    }
+}
+
+#[test]
+fn an_extract_has_the_master_secrets_that_a_search_has_found() {
+    let mut capture = parts_of(VARIETY);
+    let expected = report_of(&capture).capture.messages;
+    capture.key_log = with_made_up_session_ids(&capture.key_log);
+    let file = write_file("tickets.pcapng", capture.with_secrets_after(0));
+    let (_, _, written) = extract_with(Reader::new(), &file, &kraft_capture::ExtractTarget::All);
+    assert_eq!(written.capture.messages, expected);
+}
+
 #[test]
 fn the_time_of_an_unreadable_record_is_not_added_to_the_next_message() {
     let mut capture = parts_of(LATE_START);

@@ -37,6 +37,11 @@ impl CipherSuite {
         matches!(self.0, 0x1301..=0x1303 | 0x009c..=0x00ad | 0xc02b..=0xc032 | 0xcca8..=0xccae)
     }
 
+    /// Whether only TLS 1.3 has the suite (RFC 8446, B.4).
+    pub(super) const fn is_of_tls_1_3(self) -> bool {
+        matches!(self.0, 0x1301..=0x1305)
+    }
+
     /// The name of a common suite that is not supported, or else the number in hex.
     pub fn name(self) -> String {
         let name = match self.0 {

@@ -58,6 +58,12 @@ impl Hellos {
         self.suite.is_some()
     }
 
+    /// Whether the server has selected a cipher suite of TLS 1.2 that the offline reader can decrypt.
+    pub fn is_readable_tls_1_2(&self) -> bool {
+        self.suite
+            .is_some_and(|suite| suite.is_supported() && !suite.is_of_tls_1_3())
+    }
+
     /// The cipher suite that the server has selected, if the offline reader cannot decrypt it.
     pub fn unsupported_suite(&self) -> Option<CipherSuite> {
         self.suite.filter(|suite| !suite.is_supported())
