@@ -23,8 +23,8 @@ pub(super) fn keep_selected(names: &Narrowing, pseudonyms: &mut Pseudonyms) {
     }
 }
 
-/// The observer of an additional pass, if all names are to stay. A text may quote a name before any field has it, and only a
-/// later message shows that the user in a SASL token is no mistyped password.
+/// The observer of a pass before anything is replaced. Only a later message shows that the user in a SASL token is no mistyped
+/// password. And if all names are to stay, a text may quote one before any field has it.
 pub(crate) struct NameCollector(pub(crate) Pseudonyms);
 
 impl PduObserver for NameCollector {
@@ -32,19 +32,27 @@ impl PduObserver for NameCollector {
         if dissection.is_malformed {
             return;
         }
-        for name in names_in(tape, pdu.captured) {
-            self.0.keep(name);
+        if self.0.keeps_names() {
+            for name in names_in(tape, pdu.captured) {
+                self.0.keep(name);
+            }
         }
         let state = analysis.state();
         let session = &state.connection(pdu.connection).session;
         let Some(user) = session.user else { return };
-        if session.sasl_turn.is_none() && is_success(dissection, pdu, tape) {
-            self.0.keep(&String::from_utf8_lossy(&state.names.bytes(user)));
+        let user = state.names.bytes(user);
+        let user = String::from_utf8_lossy(&user);
+        if session.sasl_turn.is_none() && !self.0.is_authenticated(&user) && is_success(dissection, pdu, tape) {
+            self.0.add_authenticated_user(&user);
         }
     }
 
     fn wanted_records(&self) -> fn() -> RecordsWanted {
-        || RecordsWanted::InternalTopics
+        if self.0.keeps_names() {
+            || RecordsWanted::InternalTopics
+        } else {
+            || RecordsWanted::Nothing
+        }
     }
 }
 

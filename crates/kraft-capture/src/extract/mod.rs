@@ -1,8 +1,9 @@
 //! Writes a new capture: with all of Kafka's traffic, or with the connections of one problem, or of some clients, groups or
 //! topics.
 //!
-//! The first pass makes the report, notes the connection of each frame and the clients on each connection, and collects the
-//! [clean bytes](super::redact). The last pass writes the frames. For a problem, passes in between try which connections it needs.
+//! A quick pass finds the [names that stay](kept_names). The next one makes the report, notes the connection of each frame and the
+//! clients on each connection, and collects the [clean bytes](super::redact). The last pass writes the frames. For a problem,
+//! passes in between try which connections it needs.
 
 mod comparison;
 mod connection_map;
@@ -135,7 +136,7 @@ pub(crate) fn run(
     let mut sasl_users: BTreeSet<String> = map.sasl_users_of(is_written).flatten().cloned().collect();
     let mut name_map = BTreeMap::new();
     if let Some(cleaner) = &mut cleaner {
-        sasl_users.retain(|user| cleaner.pseudonyms.replace(user) == *user);
+        sasl_users.retain(|user| cleaner.pseudonyms.keeps_user(user));
         name_map = cleaner.pseudonyms.originals();
     }
     Ok(Extract {

@@ -72,6 +72,9 @@ impl PduObserver for ExtractPlanner {
 
     fn on_packet(&mut self, packet: &Packet) {
         self.fingerprints.push(fingerprint(packet));
+        if let Some(redactor) = &mut self.redactor {
+            redactor.messages.pseudonyms.now = packet.time;
+        }
     }
 
     fn on_frame(&mut self, frame: u32, content: FrameContent) {

@@ -1,8 +1,10 @@
-//! Keeps the structure and the dates of a certificate, a distinguished name or an OCSP response, and replaces the names in
+//! Keeps the structure of a certificate, a distinguished name or an OCSP response, and replaces the names and dates in
 //! it. Keys, serial numbers, key ids and signatures become zeros. Sources: X.690 and RFC 5280.
 
 use kraft_net::tls::der::{DerHeader, tag};
 use kraft_protocol::redact::{CleanCopy, FILLER, Pseudonyms, TextKind};
+
+use super::dates;
 
 /// The starts of the object ids that standards define. Others may have the number of a company, or of one of its servers.
 const STANDARD_IDS: [&[u8]; 8] = [
@@ -26,6 +28,7 @@ pub(super) fn clean(values: &mut CleanCopy, pseudonyms: &mut Pseudonyms) {
 
 fn clean_at_depth(values: &mut CleanCopy, pseudonyms: &mut Pseudonyms, depth: u32) {
     let mut at = 0;
+    let mut follows_date = false;
     while let Some(header) = values.source.get(at..).and_then(DerHeader::parse) {
         let DerHeader {
             tag,
@@ -41,6 +44,7 @@ fn clean_at_depth(values: &mut CleanCopy, pseudonyms: &mut Pseudonyms, depth: u3
             _ if tag & tag::CONSTRUCTED != 0 => clean_at_depth(&mut content, pseudonyms, depth + 1),
             // The start of a name that is cut off may be the start of an address.
             _ if content.source.len() < length => {}
+            (tag::UTC_TIME | tag::GENERALIZED_TIME, _) => dates::clean(tag, follows_date, &mut content, pseudonyms.now),
             // The flags of `keyUsage`.
             (tag::BIT_STRING, [_, _] | [_, _, _]) => content.keep(0..length),
             (tag::BIT_STRING, [0, inner @ ..]) if is_one_value(inner) => {
@@ -49,6 +53,7 @@ fn clean_at_depth(values: &mut CleanCopy, pseudonyms: &mut Pseudonyms, depth: u3
             (tag::OCTET_STRING, inner) if is_one_value(inner) => clean_at_depth(&mut content, pseudonyms, depth + 1),
             _ => clean_primitive(tag, &mut content, pseudonyms),
         }
+        follows_date = matches!(tag, tag::UTC_TIME | tag::GENERALIZED_TIME);
     }
 }
 
@@ -66,7 +71,7 @@ fn is_one_value(bytes: &[u8]) -> bool {
 fn clean_primitive(tag: u8, content: &mut CleanCopy, pseudonyms: &mut Pseudonyms) {
     let source = content.source;
     match (tag, source.len()) {
-        (tag::BOOLEAN, 1) | (tag::UTC_TIME, 13) | (tag::GENERALIZED_TIME, 15) => content.keep(0..source.len()),
+        (tag::BOOLEAN, 1) => content.keep(0..source.len()),
         (tag::OBJECT_ID, _) if STANDARD_IDS.iter().any(|start| source.starts_with(start)) => {
             content.keep(0..source.len());
         }

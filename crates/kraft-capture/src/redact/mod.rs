@@ -11,6 +11,7 @@
 //! The second pass copies no TCP payload, other than the few bytes that `signatures.rs` recognizes. So retransmissions,
 //! reordering, holes and unknown protocols cannot make a secret leak.
 
+mod dates;
 mod der;
 mod dns;
 mod frame;

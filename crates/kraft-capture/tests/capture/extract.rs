@@ -193,3 +193,18 @@ fn the_extract_of_a_warning_has_that_warning() {
     written.warnings.clear();
     assert!(extract.differences(&written)[0].starts_with("The extract does not show this warning"));
 }
+
+#[test]
+fn a_packet_may_claim_fewer_bytes_on_the_wire_than_it_has() {
+    // In pcap, this is the length on the wire of the first packet.
+    const LENGTH: std::ops::Range<usize> = 36..40;
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(50_000, 9092);
+    writer.send(&mut connection, End::Client, &produce::request(9, 1, "shop", 10));
+    let mut capture = writer.finish();
+    capture[LENGTH].copy_from_slice(&1_u32.to_le_bytes());
+
+    let path = write_capture("short-length", &capture);
+    let (_, _, written) = extract_with(Reader::new(), &path, &ExtractTarget::All);
+    assert_eq!(written.capture.messages, 1);
+}

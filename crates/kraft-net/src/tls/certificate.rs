@@ -7,9 +7,7 @@
 
 use std::ops::Range;
 
-use time::{Date, Month, Time};
-
-use super::der::{DerReader, DerValue, tag};
+use super::der::{DerReader, parse_time, tag};
 
 /// The fields of an X.509 certificate that can explain a failed handshake.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,8 +37,9 @@ impl Certificate {
         let _issuer = fields.next()?;
 
         let mut validity = fields.enter(tag::SEQUENCE)?;
-        let not_before = parse_time(validity.next()?)?;
-        let not_after = parse_time(validity.next()?)?;
+        let mut next_time = || validity.next().and_then(|time| parse_time(time.tag, time.content));
+        let not_before = next_time()?;
+        let not_after = next_time()?;
 
         let extensions = fields.find(|field| field.tag == tag::EXTENSIONS);
         let names = extensions.and_then(|extensions| parse_alt_names(extensions.content));
@@ -88,26 +87,6 @@ pub(super) fn parse_host_name(bytes: &[u8]) -> Option<Box<str>> {
         return None;
     }
     Some(String::from_utf8_lossy(bytes).into())
-}
-
-/// Parses `YYMMDDhhmmssZ` or `YYYYMMDDhhmmssZ` into seconds since the Unix epoch.
-fn parse_time(value: DerValue) -> Option<i64> {
-    let text = std::str::from_utf8(value.content).ok()?;
-    let (year, rest) = match value.tag {
-        tag::UTC_TIME => {
-            let year: i32 = text.get(..2)?.parse().ok()?;
-            let century = if year < 50 { 2000 } else { 1900 };
-            (century + year, text.get(2..)?)
-        }
-        tag::GENERALIZED_TIME => (text.get(..4)?.parse().ok()?, text.get(4..)?),
-        _ => return None,
-    };
-
-    let two_digits = |offset: usize| rest.get(offset..offset + 2)?.parse::<u8>().ok();
-    let month = Month::try_from(two_digits(0)?).ok()?;
-    let date = Date::from_calendar_date(year, month, two_digits(2)?).ok()?;
-    let time = Time::from_hms(two_digits(4)?, two_digits(6)?, two_digits(8)?).ok()?;
-    Some(date.with_time(time).assume_utc().unix_timestamp())
 }
 
 #[cfg(test)]

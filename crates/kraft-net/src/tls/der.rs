@@ -1,5 +1,7 @@
 //! Reads the values of DER, in which certificates are encoded (X.690).
 
+use time::{Date, Month, Time};
+
 use super::message::big_endian;
 
 /// The tags of X.690, and those that RFC 5280 gives to the alternative names and the optional fields of a certificate.
@@ -98,4 +100,24 @@ impl<'a> Iterator for DerReader<'a> {
             content,
         })
     }
+}
+
+/// Parses `YYMMDDhhmmssZ` or `YYYYMMDDhhmmssZ` into seconds since the Unix epoch.
+pub fn parse_time(tag: u8, content: &[u8]) -> Option<i64> {
+    let text = std::str::from_utf8(content).ok()?;
+    let (year, rest) = match tag {
+        tag::UTC_TIME => {
+            let year: i32 = text.get(..2)?.parse().ok()?;
+            let century = if year < 50 { 2000 } else { 1900 };
+            (century + year, text.get(2..)?)
+        }
+        tag::GENERALIZED_TIME => (text.get(..4)?.parse().ok()?, text.get(4..)?),
+        _ => return None,
+    };
+
+    let two_digits = |offset: usize| rest.get(offset..offset + 2)?.parse::<u8>().ok();
+    let month = Month::try_from(two_digits(0)?).ok()?;
+    let date = Date::from_calendar_date(year, month, two_digits(2)?).ok()?;
+    let time = Time::from_hms(two_digits(4)?, two_digits(6)?, two_digits(8)?).ok()?;
+    Some(date.with_time(time).assume_utc().unix_timestamp())
 }

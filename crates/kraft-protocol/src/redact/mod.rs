@@ -14,6 +14,7 @@ mod pseudonyms;
 mod random;
 mod spelling;
 mod tokens;
+mod users;
 mod words;
 
 pub use allow_list::names_in;

@@ -11,7 +11,9 @@ use super::addresses::AddressTable;
 use super::copy::CleanCopy;
 use super::random::Random;
 use super::spelling::replace_address;
+use super::users::UserTable;
 use super::words::{MAX_DIGITS, WordTable, is_in_word};
+use crate::util::Timestamp;
 use crate::util::text::kafka_uuid;
 
 /// The length of a UUID in Kafka's form, which is base64.
@@ -31,8 +33,11 @@ pub enum TextKind {
 /// Replaces the words and addresses of one extract, each always in the same way.
 #[derive(Default)]
 pub struct Pseudonyms {
+    /// The time of the packet that is being cleaned. The replacement of a date depends on it.
+    pub now: Timestamp,
     words: WordTable,
     addresses: AddressTable,
+    users: UserTable,
     /// Whether all addresses stay, and each [`TextKind::Name`].
     keeps_names: bool,
     /// The names that stay wherever they stand whole.
@@ -65,6 +70,36 @@ impl Pseudonyms {
         }
     }
 
+    /// Notes a SASL user that authenticates. Only such a name is known to be no password. Call this before anything is replaced.
+    pub fn add_authenticated_user(&mut self, user: &str) {
+        if self.keeps_names {
+            self.keep(user);
+        }
+        self.users.authenticated.insert(user.to_owned());
+    }
+
+    /// Whether [`add_authenticated_user`](Pseudonyms::add_authenticated_user) was called with this user.
+    pub fn is_authenticated(&self, user: &str) -> bool {
+        self.users.authenticated.contains(user)
+    }
+
+    /// Whether a SASL user stays as it is.
+    pub fn keeps_user(&mut self, user: &str) -> bool {
+        self.is_name_of_user(user) && self.replace(user) == user
+    }
+
+    fn is_name_of_user(&self, user: &str) -> bool {
+        user.is_empty() || self.is_authenticated(user) || self.kept.contains(user)
+    }
+
+    /// Writes the replacement of the user in a SASL token.
+    pub(super) fn clean_user(&mut self, copy: &mut CleanCopy) {
+        match as_text(copy.source) {
+            Some(user) if !self.is_name_of_user(user) => copy.put(0, self.users.replace(user).as_bytes()),
+            _ => self.clean_text(copy, TextKind::Id),
+        }
+    }
+
     /// Writes the replacement of a string. Bytes that are no text are left as they are in the copy.
     pub fn clean_text(&mut self, copy: &mut CleanCopy, kind: TextKind) {
         let stays = self.keeps_names && kind == TextKind::Name;
@@ -75,7 +110,7 @@ impl Pseudonyms {
             return copy.put(0, known.as_bytes());
         }
         let Some(text) = as_text(copy.source) else { return };
-        let mut replaced = self.replace(text);
+        let mut replaced = self.replace_as(text, kind);
         if kind == TextKind::Id && text.len() == KAFKA_UUID_LENGTH && BASE64URL_NOPAD.decode(copy.source).is_ok() {
             // Only four letters can end a cluster id.
             replaced.replace_range(KAFKA_UUID_LENGTH - 1.., &text[KAFKA_UUID_LENGTH - 1..]);
@@ -123,12 +158,16 @@ impl Pseudonyms {
 
     /// Returns a text of the same length, in which only punctuation, harmless words, and the names that are kept stay.
     pub fn replace(&mut self, text: &str) -> String {
+        self.replace_as(text, TextKind::Id)
+    }
+
+    fn replace_as(&mut self, text: &str, kind: TextKind) -> String {
         let mut out = String::with_capacity(text.len());
         // The start of the word that has been passed, but not written yet.
         let mut word_start = None;
         let mut at = 0;
         while let Some(character) = text[at..].chars().next() {
-            let whole = self.replace_whole(text, at);
+            let whole = self.replace_whole(text, at, kind);
             if whole.is_none() && is_in_word(character) {
                 word_start.get_or_insert(at);
                 at += character.len_utf8();
@@ -149,10 +188,16 @@ impl Pseudonyms {
         out
     }
 
-    /// The replacement of something at an offset that spans several words: a name that is kept, an address, or a long number.
-    fn replace_whole(&mut self, text: &str, at: usize) -> Option<String> {
+    /// The replacement of something at an offset that spans several words: a name that is kept, a quoted user, an address, or
+    /// a long number.
+    fn replace_whole(&mut self, text: &str, at: usize, kind: TextKind) -> Option<String> {
         if let Some(name) = self.kept_name_at(text, at) {
             return Some(name.to_owned());
+        }
+        if kind == TextKind::Text
+            && let Some(user) = self.users.quoted_at(text, at)
+        {
+            return Some(user.to_owned());
         }
         let (before, rest) = text.split_at(at);
         let address = replace_address(before.bytes().next_back(), rest, &mut |address| self.address(address));
@@ -199,7 +244,9 @@ impl Pseudonyms {
         let addresses = addresses.map(|(old, new)| (new.to_string(), old.to_string()));
         let uuids = self.uuids.iter();
         let uuids = uuids.map(|(old, new)| (kafka_uuid(*new).to_string(), kafka_uuid(*old).to_string()));
+        let users = self.users.made_up.iter().map(|(old, new)| (new.clone(), old.clone()));
         names
+            .chain(users)
             .chain(addresses)
             .chain(uuids)
             .filter(|(new, old)| new != old)

@@ -50,7 +50,7 @@ fn keep_start(copy: &mut CleanCopy, pseudonyms: &mut Pseudonyms) {
     }
 }
 
-/// Cleans the start of a PLAIN or SCRAM token, up to the end of its user or its error. The user may be a mistyped password.
+/// Cleans the start of a PLAIN or SCRAM token, up to the end of its user or its error.
 fn replace_names(start: &mut CleanCopy, is_plain: bool, pseudonyms: &mut Pseudonyms) {
     let separator = if is_plain { 0 } else { b',' };
     for part in start.source.split(|byte| *byte == separator) {
@@ -62,7 +62,11 @@ fn replace_names(start: &mut CleanCopy, is_plain: bool, pseudonyms: &mut Pseudon
         };
         let value = range.start + key_length..range.end;
         start.keep(range.start..value.start);
-        pseudonyms.clean_text(&mut start.part(value), TextKind::Id);
+        if is_plain || matches!(part, [b'a' | b'n', b'=', ..]) {
+            pseudonyms.clean_user(&mut start.part(value));
+        } else {
+            pseudonyms.clean_text(&mut start.part(value), TextKind::Id);
+        }
         start.put(range.end, &[separator]);
     }
 }

@@ -27,7 +27,7 @@ const NUMBERED: [&str; 5] = ["kafka", "broker", "controller", "v", "iv"];
 pub(super) const MAX_DIGITS: usize = 5;
 
 /// The number of draws after which a made-up word only has to be unused. There are few short words to choose from.
-const PICKY_DRAWS: u32 = 100;
+pub(super) const PICKY_DRAWS: u32 = 100;
 
 /// Whether a character is a part of a word. The others are the punctuation of ASCII.
 pub(super) fn is_in_word(character: char) -> bool {
@@ -41,7 +41,7 @@ pub(super) fn words_of(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Whether a word stays in every extract.
-fn is_harmless_word(word: &str) -> bool {
+pub(super) fn is_harmless_word(word: &str) -> bool {
     let word = word.to_ascii_lowercase();
     let stem = word.trim_end_matches(|character: char| character.is_ascii_digit());
     let digits = word.len() - stem.len();

@@ -218,6 +218,20 @@ fn a_user_only_stays_with_keep_names_once_it_has_authenticated() {
 }
 
 #[test]
+fn nothing_stays_of_a_user_that_never_authenticates() {
+    let capture = read_capture("captures/faults/problem-wrong-password.pcap");
+    let extracts = BothExtracts::of(&capture);
+    extracts.assert_kept(b"\0broker-1\0");
+    extracts.assert_overwritten(b"\0broker-2\0");
+    let user = extracts.made_up("broker-2");
+    assert!(user.bytes().all(|byte| byte.is_ascii_lowercase()), "{user}");
+    let report = report_from(&extracts.redacted[..])
+        .expect("it is a capture")
+        .to_string();
+    assert!(report.contains(&format!("SASL user {user} failed")), "{report}");
+}
+
+#[test]
 fn other_traffic_is_left_out_but_the_capture_lasts_as_long() {
     let mut writer = CaptureWriter::new();
     let mut kafka = writer.open(40_000, 9092);

@@ -145,3 +145,15 @@ fn a_ticket_after_a_gap_is_not_taken_for_the_rest_of_a_certificate() {
     writer.send(&mut connection, End::Server, &handshake_record(&ticket));
     BothExtracts::of(&writer.finish()).assert_overwritten("new-ticket");
 }
+
+#[test]
+fn a_certificate_keeps_only_the_day_on_which_it_expired() {
+    let extracts = BothExtracts::of(&read_capture("captures/faults/tls-expired-certificate.pcap"));
+    let period = |start: &str, end: &str| format!("\x17\x0d{start}Z\x17\x0d{end}Z");
+    extracts.assert_overwritten("\x17\x0d2501");
+    extracts.assert_kept(period("500101000000", "260101000000"));
+    let report = report_from(&extracts.redacted[..])
+        .expect("it is a capture")
+        .to_string();
+    assert!(report.contains("expired on 2026-01-01"), "{report}");
+}
