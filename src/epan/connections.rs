@@ -111,7 +111,8 @@ extern "C" fn kraft_next_delivery() -> sys::kraft_delivery {
         plugin.delivered_frames.extend(shown);
         Some(sys::kraft_delivery {
             bytes: delivery.bytes.as_ptr(),
-            length: delivery.bytes.len() as u32,
+            captured_length: delivery.bytes.len() as u32,
+            length: delivery.length,
             sequence: delivery.sequence,
             is_reversed: c_int::from(delivery.is_reversed),
             frames: plugin.delivered_frames.as_ptr(),

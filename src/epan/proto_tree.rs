@@ -27,6 +27,9 @@ use super::sys;
 /// The number of bytes of a label that Wireshark shows.
 pub(super) const MAX_LABEL_LEN: usize = sys::ITEM_LABEL_LENGTH as usize;
 
+/// The byte that replaces those of a secret.
+pub(super) const FILLER: u8 = b'*';
+
 /// The buffer in which texts are passed to epan. It is reused, to avoid an allocation for each item.
 pub(super) type TextBuffer = RefCell<String>;
 
@@ -244,6 +247,17 @@ impl<'p> Item<'p> {
         // SAFETY: the call is guarded, and reads `len` bytes.
         let tvb =
             unsafe { sys::kraft_add_data_source(self.tvb, self.packet.pinfo, bytes.as_ptr(), len, name.as_ptr()) };
+        Item { tvb, ..self }
+    }
+
+    /// Makes this item, and the children of the result, refer to a copy of their bytes in which `ranges` have the [`FILLER`].
+    pub(super) fn masked(self, ranges: &[ByteRange]) -> Item<'p> {
+        // SAFETY: the call is guarded.
+        let tvb = unsafe { sys::kraft_move_to_copy(self.node, self.tvb, self.packet.pinfo) };
+        for range in ranges {
+            // SAFETY: the call is guarded and checks the range. The bytes of this tvb are a copy that the shim owns.
+            unsafe { sys::kraft_fill_copy(tvb, range.at, range.len, FILLER) };
+        }
         Item { tvb, ..self }
     }
 

@@ -4,11 +4,14 @@
 //! plugin cannot go back to their frames, nor dissect anything after the last frame. So a message that can be recognized
 //! *overtakes* the hole, unless its connection has already had segments out of order. The bytes before it become a [`Run`] of
 //! their own, which a late segment can still complete.
+//!
+//! If nothing suggests Kafka on a connection whose first bytes are late, its segments do not wait, because they may belong to
+//! another dissector. Copies of them do, until the connection shows a request or something else.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use foldhash::HashMap;
-use kraft_analysis::Analysis;
+use kraft_analysis::{Analysis, may_start_kafka};
 use kraft_capture::{ReorderBuffer, StreamChunk};
 use kraft_net::{Framer, MAX_SIZE, Side, StreamKey, TcpHeader, TcpStream, TrackedSegment, find_produce, seq_distance};
 use kraft_protocol::util::ConnectionId;
@@ -39,6 +42,8 @@ struct DisorderedStream {
     index: u32,
     /// Indexed by the sending [`Side`]. `None` while a direction is in order.
     directions: [Option<DisorderedDirection>; 2],
+    /// The copies of the client's segments, while the protocol of the connection is unknown.
+    unrecognized: Option<DisorderedDirection>,
 }
 
 struct DisorderedDirection {
@@ -72,7 +77,10 @@ pub(super) struct Delivery {
     /// The end of the overtaken run to which the bytes belong, if there is one.
     run_end: Option<u32>,
     pub(super) sequence: u32,
+    /// The captured bytes.
     pub(super) bytes: Vec<u8>,
+    /// The length on the wire, which is greater if the snap length has cut a segment.
+    pub(super) length: u32,
     /// The frames that have carried the bytes.
     pub(super) frames: Vec<u32>,
 }
@@ -87,11 +95,19 @@ struct DeliveryWriter<'a> {
 
 impl DeliveryWriter<'_> {
     fn add(&mut self, chunk: StreamChunk, run_end: Option<u32>) {
-        if let Some(last) = self.deliveries.back_mut() {
-            let is_next = last.sequence.wrapping_add(last.bytes.len() as u32) == chunk.sequence;
+        if chunk.captured.is_empty() {
+            return;
+        }
+        // TCP does not reassemble a segment that the snap length has cut, so that one stays apart.
+        if let Some(last) = self.deliveries.back_mut()
+            && last.bytes.len() == last.length as usize
+            && chunk.is_whole()
+        {
+            let is_next = last.sequence.wrapping_add(last.length) == chunk.sequence;
             let has_room = last.bytes.len() + chunk.captured.len() <= MAX_DELIVERY;
             if is_next && has_room && last.sender == self.sender && last.run_end == run_end {
                 last.bytes.extend_from_slice(chunk.captured);
+                last.length += chunk.length;
                 return;
             }
         }
@@ -102,6 +118,7 @@ impl DeliveryWriter<'_> {
             run_end,
             sequence: chunk.sequence,
             bytes: chunk.captured.to_vec(),
+            length: chunk.length,
             frames: Vec::new(),
         });
     }
@@ -146,9 +163,27 @@ impl DisorderedDirection {
         self.overtaken.push(Run { buffer, end, framer });
     }
 
-    fn add(&mut self, chunk: StreamChunk, ack: Option<u32>, writer: &mut DeliveryWriter) {
+    fn note_frame(&mut self, chunk: StreamChunk) {
         let last_byte = chunk.end().wrapping_sub(1).wrapping_sub(self.origin);
         self.frames.entry(last_byte).or_insert(chunk.frame_ref.frame);
+    }
+
+    fn extend_to(&mut self, end: u32) {
+        if seq_distance(end, self.end) > 0 {
+            self.end = end;
+        }
+    }
+
+    /// Keeps a copy of a chunk that TCP dissects as usual. Returns false if the hole has been filled or given up.
+    fn keep_copy(&mut self, chunk: StreamChunk, ack: Option<u32>) -> bool {
+        self.note_frame(chunk);
+        self.extend_to(chunk.end());
+        self.newest.add(chunk, ack, &mut |_| {});
+        self.newest.next_seq() == Some(self.origin)
+    }
+
+    fn add(&mut self, chunk: StreamChunk, ack: Option<u32>, writer: &mut DeliveryWriter) {
+        self.note_frame(chunk);
         for run in &mut self.overtaken {
             if let Some(part) = run.part_of(chunk) {
                 run.buffer.add(part, ack, &mut |part| writer.add(part, Some(run.end)));
@@ -169,7 +204,7 @@ impl DisorderedDirection {
     /// Removes and returns the frames of the segments that end in a delivery.
     fn take_frames(&mut self, delivery: &Delivery) -> Vec<u32> {
         let start = delivery.sequence.wrapping_sub(self.origin);
-        let range = start..start.saturating_add(delivery.bytes.len() as u32);
+        let range = start..start.saturating_add(delivery.length);
         let last_bytes: Vec<u32> = self.frames.range(range).map(|(last_byte, _)| *last_byte).collect();
         last_bytes.iter().filter_map(|key| self.frames.remove(key)).collect()
     }
@@ -180,7 +215,7 @@ struct Arrival<'a> {
     header: &'a TcpHeader,
     tracked: &'a TrackedSegment,
     stream: &'a TcpStream,
-    /// `None` if the segment has no payload, or if that is truncated.
+    /// `None` if the segment has no payload, or if that is [unreadable](Self::is_unreadable).
     chunk: Option<StreamChunk<'a>>,
 }
 
@@ -191,13 +226,13 @@ impl Arrival<'_> {
     }
 
     /// If the disorder of a direction begins with this segment: the sequence number that it should have had.
-    fn missed_sequence(&self, analysis: &Analysis) -> Option<u32> {
+    fn missed_sequence(&self) -> Option<u32> {
         let sender = self.tracked.sender;
         let end = self.header.payload_range().end;
         let is_newest = self.stream.tcp.next_seqs()[sender as usize] == Some(end);
         // Without ACKs, nothing would show that only the capture lacks the bytes.
         let can_wait = self.stream.tcp.ack_for(sender).is_some() || self.expects_retransmission();
-        if !is_newest || !can_wait || self.is_truncated() || !analysis.needs_order(self.stream) {
+        if !is_newest || !can_wait || self.is_unreadable() {
             return None;
         }
         let missed = self.tracked.analysis.payload.missed_sequence(end)?;
@@ -207,9 +242,37 @@ impl Arrival<'_> {
         (self.stream.connection.is_some() || is_first_request).then_some(missed)
     }
 
-    /// TCP does not reassemble a segment that the snap length has cut.
-    fn is_truncated(&self) -> bool {
+    /// Whether the snap length has left nothing of the payload, or has cut a TLS record, after which Wireshark cannot decrypt.
+    fn is_unreadable(&self) -> bool {
         self.header.length > 0 && self.chunk.is_none()
+    }
+
+    /// Follows a connection whose first bytes are late, and whose protocol is unknown. Returns the client's direction if this
+    /// segment suggests Kafka. Drops it if the first bytes are something else, or will not be captured.
+    fn recognize(&self, unrecognized: &mut Option<DisorderedDirection>) -> Option<DisorderedDirection> {
+        const SIZE_PREFIX: usize = 4;
+
+        let mut direction = unrecognized.take()?;
+        let client = self.stream.tcp.client?;
+        if self.stream.connection.is_some() || self.header.is_rst || self.is_unreadable() {
+            return None;
+        }
+        let ack = self.stream.tcp.ack_for(client);
+        let is_open = match self.chunk {
+            Some(chunk) if self.tracked.sender == client => {
+                let is_lone_prefix =
+                    chunk.sequence == direction.origin && chunk.captured.len() <= SIZE_PREFIX && chunk.captured[0] == 0;
+                if is_lone_prefix || may_start_kafka(chunk.captured) {
+                    return Some(direction);
+                }
+                direction.keep_copy(chunk, ack)
+            }
+            _ => ack.is_none_or(|ack| seq_distance(ack, direction.origin) <= 0),
+        };
+        if is_open {
+            *unrecognized = Some(direction);
+        }
+        None
     }
 
     /// The offset from which a chunk behind a hole is readable without the bytes before it, if there is one.
@@ -244,11 +307,8 @@ impl Arrival<'_> {
             }
             direction.add(chunk, ack, writer);
         }
-        let end = self.header.payload_seq().wrapping_add(self.header.length);
-        if seq_distance(end, direction.end) > 0 {
-            direction.end = end;
-        }
-        if self.header.is_rst || self.is_truncated() {
+        direction.extend_to(self.header.payload_seq().wrapping_add(self.header.length));
+        if self.header.is_rst || self.is_unreadable() {
             direction.release_until(direction.end, writer);
         }
     }
@@ -321,7 +381,7 @@ impl Reordering {
             length: header.length,
             frame_ref: tracked.frame,
         };
-        let has_chunk = header.length > 0 && chunk.is_whole() && !header.is_rst;
+        let has_chunk = !captured.is_empty() && (chunk.is_whole() || !stream.tcp.is_tls) && !header.is_rst;
         let arrival = Arrival {
             header,
             tracked,
@@ -331,11 +391,22 @@ impl Reordering {
 
         let (key, _) = StreamKey::of(header);
         let known = self.streams.remove(&key).filter(|known| known.index == tracked.stream);
-        let mut directions = known.map(|known| known.directions).unwrap_or_default();
+        let (mut directions, mut unrecognized) = known
+            .map(|known| (known.directions, known.unrecognized))
+            .unwrap_or_default();
         forget_settled(&mut directions, &arrival);
         let own = &mut directions[tracked.sender as usize];
-        if own.is_none() {
-            *own = arrival.missed_sequence(analysis).map(DisorderedDirection::starting_at);
+        if own.is_none()
+            && let Some(missed) = arrival.missed_sequence()
+        {
+            if analysis.needs_order(stream) {
+                *own = Some(DisorderedDirection::starting_at(missed));
+            } else if stream.connection.is_none() && stream.sidecar.is_none() {
+                unrecognized = Some(DisorderedDirection::starting_at(missed));
+            }
+        }
+        if let Some(direction) = arrival.recognize(&mut unrecognized) {
+            *own = Some(direction);
         }
         self.deliver(key, &mut directions, &arrival, analysis);
         // TCP passes on some retransmissions, and cannot know which bytes were delivered in other frames.
@@ -343,9 +414,13 @@ impl Reordering {
         if has_chunk && tracked.is_repeated() && is_reordered && analysis.needs_order(stream) {
             self.replaces_payload = true;
         }
-        if directions.iter().any(Option::is_some) {
-            let index = tracked.stream;
-            self.streams.insert(key, DisorderedStream { index, directions });
+        if directions.iter().any(Option::is_some) || unrecognized.is_some() {
+            let disordered = DisorderedStream {
+                index: tracked.stream,
+                directions,
+                unrecognized,
+            };
+            self.streams.insert(key, disordered);
         }
     }
 
@@ -392,9 +467,8 @@ impl Reordering {
             }
         }
         let Some(chunk) = arrival.chunk else { return };
-        let is_unchanged = |only: &Delivery| {
-            !only.is_reversed && only.sequence == chunk.sequence && only.bytes.len() == chunk.captured.len()
-        };
+        let is_unchanged =
+            |only: &Delivery| !only.is_reversed && only.sequence == chunk.sequence && only.length == chunk.length;
         // TCP drops a late segment, because it takes that for a retransmission.
         let is_late = arrival.tracked.analysis.payload.is_out_of_order() || arrival.tracked.is_repeated();
         if self.pending.len() == 1 && is_unchanged(&self.pending[0]) && !is_late {

@@ -260,7 +260,7 @@ fn pdus_and_truncated_frames(pdml: &str, context: &str) -> (Pdus, BTreeSet<u32>)
 }
 
 /// Writes a copy of a capture with packets truncated to `length` bytes, and returns its path.
-fn cut(file: &str, length: u32) -> String {
+pub(super) fn cut(file: &str, length: u32) -> String {
     let cut = std::env::temp_dir().join(format!("kraft-cut-{length}-{}", name(Path::new(file))));
     let status = Command::new("editcap")
         .args(["-s", &length.to_string(), file])

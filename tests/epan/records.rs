@@ -204,6 +204,23 @@ fn a_filter_finds_the_last_record_of_a_large_response_or_tshark_warns() {
     assert_eq!(search(190), (0, true));
 }
 
+#[test]
+#[ignore = "slow"]
+fn other_printed_fields_and_other_formats_cost_no_record() {
+    let records = Vec::from_iter((0..10).flat_map(|number| log_batch(number * 5000, 5000, 5000)));
+    let capture = TrafficWriter::capture(|traffic| traffic.consume("logs", 1, &records));
+    let file = tshark().write("50000-records.pcap", &capture);
+    for options in [
+        ["-Tfields", "-e_ws.malformed"],
+        ["-Tfields", "-e_ws.expert.message"],
+        ["-Tfields", "-ekraft"],
+        ["-Tek", "-eframe.number"],
+    ] {
+        let (offsets, errors) = tshark().output(&[&["-r", &file, "-ekraft.record.offset"], &options[..]].concat());
+        assert!(offsets.contains("49999") && errors.is_empty(), "{options:?}: {errors}");
+    }
+}
+
 /// The filter needs more items than Wireshark allows in a tree.
 #[test]
 #[ignore = "slow"]

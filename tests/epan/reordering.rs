@@ -6,6 +6,7 @@ use kraft_testing::frames::{Frame, frames_in, pcap};
 use kraft_testing::produce::{request, response};
 use kraft_testing::tls_twin::{TlsTwin, TwinOptions};
 
+use super::cut_packets::cut;
 use super::report::read;
 use crate::harness::tshark::tshark;
 
@@ -141,6 +142,54 @@ fn the_first_request_may_be_out_of_order() {
         respond(&mut writer, &mut connection, [1]);
     }
     assert_reads_all(&tshark().write("first-out-of-order.pcap", &writer.finish()), &[], 24);
+}
+
+/// Each connection has another server port, so that nothing suggests Kafka there.
+#[test]
+fn the_first_requests_may_be_out_of_order_on_an_unknown_port() {
+    for requests in [1, 2, 4] {
+        let mut writer = CaptureWriter::new();
+        for (index, order) in (0..).zip(orders()) {
+            let mut connection = writer.open(50_000 + index, 27_300 + index);
+            let bytes: Vec<u8> = (1..=requests)
+                .flat_map(|id| request(VERSION, id, "shop", 901))
+                .collect();
+            let segments = Vec::from_iter(bytes.chunks(bytes.len().div_ceil(4)));
+            send_segments(&mut writer, &mut connection, &segments, order);
+            respond(&mut writer, &mut connection, 1..=requests);
+        }
+        let file = tshark().write(&format!("unknown-port-{requests}.pcap"), &writer.finish());
+        assert_reads_all(&file, &[], 24 * requests as u64);
+    }
+}
+
+#[test]
+fn truncated_segments_may_arrive_in_any_order() {
+    for (name, server_port) in [("known", BROKER_PORT), ("unknown", 27_300)] {
+        let mut writer = CaptureWriter::new();
+        for (index, order) in (0..).zip(orders()) {
+            let server_port = if server_port == BROKER_PORT {
+                server_port
+            } else {
+                server_port + index
+            };
+            let mut connection = writer.open(50_000 + index, server_port);
+            for ids in [1..3, 3..5] {
+                let bytes: Vec<u8> = ids.clone().flat_map(|id| request(VERSION, id, "shop", 901)).collect();
+                let segments = Vec::from_iter(bytes.chunks(bytes.len() / 2).flat_map(|request| request.chunks(600)));
+                send_segments(&mut writer, &mut connection, &segments, order);
+                respond(&mut writer, &mut connection, ids);
+            }
+        }
+        let whole = tshark().write(&format!("reordered-on-{name}-port.pcap"), &writer.finish());
+        let ids = |file: &str| {
+            let mut ids = Vec::from_iter(found(file, &[]).into_iter().map(|(_, id)| id));
+            ids.sort_unstable();
+            ids
+        };
+        assert_eq!(ids(&whole).len(), 24 * 8, "{name}");
+        assert_eq!(ids(&cut(&whole, 200)), ids(&whole), "{name}");
+    }
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Tests that tshark shows and exports no secret, in any form of output.
 
+use data_encoding::HEXLOWER;
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::secret_configs::{PASSWORD, SIZE, alter_configs, create_topics, with_unknown_version};
 use kraft_testing::secret_places::{capture, find_leak};
@@ -31,7 +32,7 @@ fn wireshark_shows_and_exports_no_password() {
     let is_plugin_item = |line: &&str| line.contains("name=\"kraft");
     let shown: String = text.lines().filter(is_plugin_item).collect();
     assert!(shown.contains(SIZE) && !shown.contains(PASSWORD), "{shown}");
-    // Wireshark exports the bytes of enclosing items, but hidden items have no bytes of their own.
+    assert!(!shown.contains(&HEXLOWER.encode(PASSWORD.as_bytes())), "{shown}");
     let hidden = |name: &str| {
         let begins = format!("name=\"{name}\"");
         shown.split("<field ").filter(move |field| field.starts_with(&begins))
@@ -70,16 +71,12 @@ fn wireshark_shows_and_exports_no_secret() {
         .concat(),
         vec!["-T", "json", "-J", "kraft"],
         vec!["-T", "ek", "-J", "kraft"],
-        vec!["-T", "pdml"],
+        vec!["-T", "pdml", "-J", "kraft"],
+        vec!["-2", "-T", "pdml", "-J", "kraft"],
         [&["-q", "-z", "kraft,json"], &tables[..]].concat(),
     ];
     for output in outputs {
         let text = tshark().run(&[&["-r", &file], &output[..]].concat());
-        let text = if output.contains(&"pdml") {
-            without_raw_bytes(&text)
-        } else {
-            text
-        };
         let is_tree = output.contains(&"-V");
         assert!(
             !is_tree || text.matches("bytes, not shown").count() > 1000,
@@ -123,12 +120,15 @@ fn wireshark_shows_no_password_that_a_server_repeats() {
     }
 }
 
-/// Returns the plugin's PDML items without the `value` attribute, in which Wireshark itself writes the raw bytes.
-fn without_raw_bytes(pdml: &str) -> String {
-    let items = pdml.lines().filter(|line| line.contains("name=\"kraft"));
-    let shown = items.map(|line| match line.split_once(" value=\"") {
-        Some((before, value)) => [before, value.split_once('"').map_or("", |(_, after)| after)].concat(),
-        None => line.to_owned(),
-    });
-    shown.collect::<Vec<_>>().join("\n")
+#[test]
+fn the_raw_bytes_of_items_have_no_secret() {
+    let file = tshark().write("raw-secrets.pcap", &capture());
+    let text = tshark().run(&["-r", &file, "-Y", "kraft", "-T", "ek", "-x"]);
+    let mut leaks_of_tcp = 0;
+    for line in text.lines().filter(|line| line.contains("kraft_raw")) {
+        let (of_wireshark, of_plugin) = line.split_once("\"kraft_raw\"").expect("the protocol has raw bytes");
+        leaks_of_tcp += usize::from(find_leak(of_wireshark).is_some());
+        assert_eq!(find_leak(of_plugin), None);
+    }
+    assert!(leaks_of_tcp > 1000, "{leaks_of_tcp}");
 }

@@ -99,7 +99,7 @@ impl Analysis {
         }
         let server = stream.addresses[sender.other() as usize];
         let is_first = stream.tcp.client == Some(sender) && stream.tcp.first_byte(sender) == Some(header.payload_seq());
-        let is_named = || self.state.capture.ports.brokers.contains(&server.port());
+        let is_named = || self.state.capture.ports.is_server_port(server.port());
         (is_first && (is_named() || self.state.is_known_server(server))).then_some(server.port())
     }
 

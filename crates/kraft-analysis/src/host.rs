@@ -8,7 +8,7 @@ use super::Analysis;
 
 /// For a host that reorders only some streams.
 impl Analysis {
-    /// Whether messages depend on the order of a stream's segments: it has Kafka or may be about to, and no truncated segments.
+    /// Whether messages depend on the order of a stream's segments: it has Kafka or may be about to, and no truncated TLS records.
     pub fn needs_order(&self, stream: &TcpStream) -> bool {
         // The halves of a redirected connection are two conversations in Wireshark.
         if stream.sidecar.is_some() {
@@ -25,7 +25,7 @@ impl Analysis {
             Some(tls) => !tls.may_hide_messages(),
             None => connection.is_readable() || connection.transport.is_kafka_at(u32::MAX),
         };
-        may_be_read && !connection.transport.gaps.is_truncated
+        may_be_read && !(stream.tcp.is_tls && connection.transport.gaps.is_truncated)
     }
 
     /// Swaps the framer of a direction with another one, so that a host can pass bytes from an earlier part of the stream.

@@ -7,7 +7,10 @@
  */
 #include "parts.h"
 
+#include <string.h>
+
 #include <epan/exceptions.h>
+#include <epan/proto_data.h>
 
 static kraft_exception pending;
 
@@ -252,4 +255,61 @@ tvbuff_t *
 kraft_add_data_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length, const char *name)
 {
     RETURN_GUARDED(add_data_source(parent, pinfo, bytes, length, name));
+}
+
+/* The key for packet data with the last source_copy. shim.c and topics.c use the keys before it. */
+#define SOURCE_COPY_KEY 2
+
+/* A copy of a data source. All PDUs in that source share it. */
+typedef struct {
+    tvbuff_t *source;
+    tvbuff_t *copy;
+} source_copy;
+
+static tvbuff_t *
+copy_of_source(tvbuff_t *source, packet_info *pinfo)
+{
+    source_copy *last = p_get_proto_data(pinfo->pool, pinfo, proto_kraft, SOURCE_COPY_KEY);
+    const guint length = tvb_captured_length(source);
+
+    if (!last) {
+        last = wmem_new0(pinfo->pool, source_copy);
+        p_add_proto_data(pinfo->pool, pinfo, proto_kraft, SOURCE_COPY_KEY, last);
+    }
+    if (last->source != source) {
+        const guint8 *bytes = tvb_memdup(pinfo->pool, source, 0, length);
+
+        last->copy = tvb_new_child_real_data(source, bytes, length, tvb_reported_length(source));
+        last->source = source;
+        add_new_data_source(pinfo, last->copy, "Without secrets");
+    }
+    return last->copy;
+}
+
+static tvbuff_t *
+move_to_copy(proto_item *item, tvbuff_t *tvb, packet_info *pinfo)
+{
+    tvbuff_t *copy = copy_of_source(tvb_get_ds_tvb(tvb), pinfo);
+
+    if (item && PITEM_FINFO(item))
+        PITEM_FINFO(item)->ds_tvb = copy;
+    return tvb_new_subset_length(copy, tvb_raw_offset(tvb), tvb_reported_length(tvb));
+}
+
+/*
+ * Returns a copy of the buffer of an item, at the same position in a copy of its data source. The output then takes the
+ * bytes of the item from there. Its value, which filters read, stays the same.
+ */
+tvbuff_t *
+kraft_move_to_copy(proto_item *item, tvbuff_t *tvb, packet_info *pinfo)
+{
+    RETURN_GUARDED(move_to_copy(item, tvb, pinfo));
+}
+
+/* Overwrites a part of a buffer that kraft_move_to_copy() has returned. */
+void
+kraft_fill_copy(tvbuff_t *copy, guint32 start, guint32 length, guint8 filler)
+{
+    if (length > 0)
+        GUARDED(memset((guint8 *)tvb_get_ptr(copy, start, length), filler, length));
 }

@@ -145,6 +145,7 @@ int kraft_call_tcp(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb
     void *data);
 void kraft_clear_reordered_segments(void);
 gboolean kraft_is_delivering(void);
+gboolean kraft_is_withholding(void);
 
 /* connections.c: finds the connection of a packet, and passes each TCP header to Rust */
 guint32 kraft_connection_of(packet_info *pinfo);

@@ -117,6 +117,8 @@ dissect_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
     const guint32 port = is_called_by_preference(pinfo->match_uint) ? pinfo->match_uint : 0;
     kraft_classification result;
 
+    if (kraft_is_withholding())
+        return tvb_captured_length(tvb);
     if (port == 0 && kraft_may_queue(pinfo, tree) && kraft_queue_segment(tvb, pinfo, &caller))
         return tvb_captured_length(tvb);
     result = classify_segment(tvb, pinfo, caller.tcp, port);
@@ -254,6 +256,8 @@ heuristic_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     const kraft_caller caller = kraft_caller_of(pinfo, data);
 
+    if (kraft_is_withholding())
+        return TRUE;
     /*
      * The dissector of the conversation would be called first. It did not accept this frame, and the first pass
      * dissected it as Kafka.
@@ -422,7 +426,7 @@ kraft_reclaim_conversation(packet_info *pinfo, guint16 source_port, guint16 dest
 static gboolean
 passes_gate(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller)
 {
-    if (is_claimed(pinfo, caller))
+    if (kraft_is_withholding() || is_claimed(pinfo, caller))
         return TRUE;
     if (!may_start_kafka(tvb, pinfo) || !heuristic_is_on() || conversation_state_of(pinfo)->has_other_owner)
         return FALSE;
@@ -445,8 +449,11 @@ static int
 dissect_by_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data, guint32 port)
 {
     const kraft_caller caller = kraft_caller_of(pinfo, data);
-    const kraft_classification result = classify_segment(tvb, pinfo, caller.tcp, port);
+    kraft_classification result;
 
+    if (kraft_is_withholding())
+        return tvb_captured_length(tvb);
+    result = classify_segment(tvb, pinfo, caller.tcp, port);
     if (result.protocol == KRAFT_OTHER)
         return 0;
     if (result.protocol == KRAFT_TLS && result.proxy_header == 0)

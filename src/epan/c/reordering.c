@@ -38,6 +38,18 @@ kraft_is_delivering(void)
     return is_delivering;
 }
 
+static gboolean is_withholding;
+
+/*
+ * Whether TCP is dissecting a segment whose payload belongs to a delivery. If the snap length has cut it, TCP bypasses its
+ * reassembly and passes it on anyway.
+ */
+gboolean
+kraft_is_withholding(void)
+{
+    return is_withholding;
+}
+
 void
 kraft_clear_reordered_segments(void)
 {
@@ -84,10 +96,12 @@ dissect_header(dissector_handle_t handle, struct tcp_analysis *tcp, tvbuff_t *tv
     /* TCP has not determined the direction yet. */
     tcp->flow1.multisegment_pdus = placeholder_reassemblies(&tcp->flow1, sequence, pinfo);
     tcp->flow2.multisegment_pdus = placeholder_reassemblies(&tcp->flow2, sequence, pinfo);
+    is_withholding = TRUE;
     TRY {
         call_dissector_only(handle, tvb, pinfo, tree, data);
     }
     FINALLY {
+        is_withholding = FALSE;
         tcp->flow1.multisegment_pdus = of_flow1;
         tcp->flow2.multisegment_pdus = of_flow2;
     }
@@ -124,8 +138,8 @@ reassemble(const kraft_delivery *delivery, conversation_t *conversation, tvbuff_
 
     /* The result of the sequence analysis, which calls a late segment a retransmission. */
     tcp->ta = NULL;
-    /* As TCP sets it: epan lowers it once on the way to the next dissector. */
-    pinfo->can_desegment = 2;
+    /* As TCP sets it: epan lowers it once on the way to the next dissector, and a truncated segment is not reassembled. */
+    pinfo->can_desegment = delivery->captured_length == delivery->length ? 2 : 0;
     dissect_tcp_payload(bytes, pinfo, 0, info.seq, info.nxtseq, pinfo->srcport, pinfo->destport, tree, NULL, tcp, &info);
 }
 
@@ -134,7 +148,7 @@ static void
 dissect_delivery(const kraft_delivery *delivery, conversation_t *conversation, tvbuff_t *tvb, packet_info *pinfo,
     proto_tree *tree)
 {
-    tvbuff_t *bytes = tvb_new_child_real_data(tvb, delivery->bytes, delivery->length, (gint)delivery->length);
+    tvbuff_t *bytes = tvb_new_child_real_data(tvb, delivery->bytes, delivery->captured_length, (gint)delivery->length);
     const guint8 layer = pinfo->curr_layer_num;
 
     add_new_data_source(pinfo, bytes, "Reordered TCP");
@@ -169,7 +183,7 @@ copy_next_delivery(wmem_allocator_t *scope)
 
     if (next.length == 0)
         return NULL;
-    next.bytes = (const guint8 *)wmem_memdup(scope, next.bytes, next.length);
+    next.bytes = (const guint8 *)wmem_memdup(scope, next.bytes, next.captured_length);
     next.frames = (const guint32 *)wmem_memdup(scope, next.frames, next.frame_count * sizeof *next.frames);
     return (kraft_delivery *)wmem_memdup(scope, &next, sizeof next);
 }

@@ -16,6 +16,7 @@ mod marks;
 mod painter;
 mod payloads;
 mod pdu;
+mod secrets;
 mod tree;
 mod values;
 

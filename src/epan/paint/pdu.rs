@@ -7,6 +7,7 @@ use kraft_protocol::bytes::ByteRange;
 use smallvec::SmallVec;
 
 use super::painter::{Painter, datum_budget, max_items};
+use super::secrets::mask_pdu;
 use crate::epan::demand::warn_in_tshark;
 use crate::epan::frames::FrameNumbers;
 use crate::epan::plugin::PaintState;
@@ -33,7 +34,7 @@ pub(in crate::epan) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &Frame
         packet,
         pdu,
         frames,
-        root,
+        root: mask_pdu(packet, root, pdu.tape.nodes(pdu.pdu.captured)),
         needs_topics: false,
         needs_all_nodes: false,
         findings: pdu.findings(),
@@ -123,11 +124,8 @@ pub(in crate::epan) fn paint_failure(packet: &Packet) {
         return;
     };
     let root = paint_summary(packet, &format!("{PROTOCOL_LABEL}message on which the plugin failed"));
-    let range = ByteRange {
-        at: 0,
-        len: packet.captured_length,
-    };
-    root.add_expert_at(expert, range, |out| {
+    // Nothing is known about the secrets in this message, so the item covers no bytes.
+    root.add_expert_at(expert, ByteRange::default(), |out| {
         out.push_str("This dissector failed on this message, which is a bug. Please report it with the capture.");
     });
 }

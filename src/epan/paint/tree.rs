@@ -13,6 +13,7 @@ use kraft_protocol::views::View;
 use super::content::starts_expanded;
 use super::painter::{Painter, TreeLevel};
 use super::payloads::{PayloadRole, needs_schema_ids};
+use super::secrets::mask_buffer;
 use super::values;
 use crate::epan::proto_tree::Item;
 use crate::epan::registry::keep_worst;
@@ -60,7 +61,10 @@ impl<'p> Painter<'p> {
                         (RECORD_BATCH, 0) => c"Reassembled record batch",
                         _ => c"Decompressed records",
                     };
-                    level.parent = level.parent.with_data_source(name, bytes);
+                    let mut inside = children;
+                    inside.nth(index);
+                    let masked = mask_buffer(self.packet, bytes, inside);
+                    level.parent = level.parent.with_data_source(name, &masked);
                     level.captured = bytes.len() as u32;
                 }
             }
