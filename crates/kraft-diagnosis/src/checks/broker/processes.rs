@@ -22,8 +22,8 @@ rules! {
     /// tries to register, then another, and then the first again.
     problem TWO_PROCESSES = "two_processes", Error, Sequence, "Broker id is used by two processes";
     /// Fires when a BrokerRegistration request has a different incarnation id and source host than that broker's
-    /// accepted registration, and the broker's last heartbeat is within the session timeout. A broker that quickly
-    /// restarts with a new IP address, such as a rescheduled pod, looks the same.
+    /// accepted registration, and the broker's last heartbeat is within the session timeout. It may be the same broker
+    /// after a quick restart with a new IP address, such as a rescheduled pod.
     note TWO_ADDRESSES = "two_addresses", Warn, Sequence, "Broker id is used from two addresses";
 }
 

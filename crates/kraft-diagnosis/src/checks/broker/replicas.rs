@@ -19,7 +19,7 @@ rules! {
     /// leader elected from outside the ISR. No records are lost if that replica had them all.
     problem UNCLEAN_ELECTION = "unclean_election", "Replica from outside the in-sync replicas became the leader";
     /// Fires when the metadata log or AlterPartition responses show the same broker joining the ISR of a partition
-    /// repeatedly within minutes. Several intended restarts of that broker, or reassignments, look the same.
+    /// repeatedly within minutes. Planned restarts or reassignments also trigger it.
     problem ISR_FLAPS = "isr_flaps", "Replica keeps leaving the in-sync replicas";
     /// Fires when a partition leader removes a follower from the ISR, or when Metadata responses or the metadata log
     /// show a replica outside the ISR for a sustained period after it was in sync or its broker was down. A broker

@@ -9,7 +9,7 @@ use crate::{Component, Extent, Failure, FailureSink, Recorder, Repeat, rules, sa
 rules! {
     /// Fires when admin requests or the metadata log repeatedly, at short intervals, change something back to its
     /// previous value, such as a config, an ACL, a topic's existence or a partition's leader. ISR changes and
-    /// replication throttles do not count. Tests that keep creating and deleting a topic look the same.
+    /// replication throttles do not count. It is harmless in tests that keep creating and deleting a topic.
     warning CHANGE_REVERTED = "change_reverted", "Cluster change keeps being reverted";
 }
 

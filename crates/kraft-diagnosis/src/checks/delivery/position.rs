@@ -20,8 +20,8 @@ rules! {
     /// a topic from the beginning on every start.
     problem READ_AGAIN = "read_again", "Group without committed offsets has consumed records again";
     /// Fires when a consumer resumes at a committed offset that points to the last record its group had already
-    /// received, and the group has repeatedly committed such offsets, never the one after. An application that holds
-    /// each record back until the next one arrives looks the same.
+    /// received, and the group has repeatedly committed such offsets, never the one after. It is harmless if the
+    /// application holds each record back until the next one arrives.
     problem LAST_RECORD_READ_AGAIN = "last_record_read_again",
         "New consumer starts at the last record that its group had received";
     /// Fires when a group without a committed offset starts at the end of a partition that has records, and then
@@ -32,8 +32,8 @@ rules! {
     /// has no commit attempt by that group. The earlier consumer may also have stopped before its first commit was due.
     cause NEVER_COMMITS = "never_commits", "Group likely never commits offsets";
     /// Fires when a group repeatedly commits the offset of the last record it received, never the one after, and then
-    /// stays at that record or reads it again. An application that holds each record back until the next one arrives
-    /// looks the same.
+    /// stays at that record or reads it again. It is harmless if the application holds each record back until the next
+    /// one arrives.
     cause COMMITS_ONE_SHORT = "commits_one_short", "Group's commits are likely off by one";
     event CONSUMER_LAG_GROWING = "consumer_lag_growing", Note, Sequence, "Consumer lag is growing", observation;
     /// Fires when OffsetFetch returns no committed offset for a partition, and the consumer asks ListOffsets for the

@@ -18,19 +18,18 @@ use crate::{
 rules! {
     /// Fires when a consumer or follower keeps fetching at the same offset for a sustained period although the
     /// responses show that the partition ends later. For a consumer, this only applies while it receives no complete
-    /// batch. A throttled follower can look the same.
+    /// batch. A follower may just be throttled.
     problem FETCH_STALLED = "fetch_stalled", "Fetch offset does not advance although the log has more records", state;
     /// Fires when a consumer keeps going back to varying earlier offsets of a partition on the same connection, and
-    /// most of the records it receives are repeats. An application that often seeks or pauses on purpose can look the
-    /// same.
+    /// most of the records it receives are repeats. Frequent seeks or pauses also trigger it.
     warning RECORDS_REFETCHED = "records_refetched", "Consumer advances, but keeps refetching records", state;
     /// Fires when a consumer's next Fetch on the same connection promptly jumps past the end of the records it has
-    /// received, with no OffsetFetch, error or capture gap in between. An application that seeks forward on purpose
-    /// looks the same.
+    /// received, with no OffsetFetch, error or capture gap in between. It is harmless if the application seeks forward
+    /// on purpose.
     problem OFFSETS_SKIPPED = "offsets_skipped", "Consumer has skipped offsets";
     /// Fires when a consumer goes back to the same offset and receives its records many times, or a ShareFetch response
-    /// shows a delivery count equal to the default delivery limit. An error handler that retries a record on purpose
-    /// looks the same.
+    /// shows a delivery count equal to the default delivery limit. An error handler may be retrying the record on
+    /// purpose.
     problem REDELIVERED = "redelivered", "Records were delivered many times";
     /// Fires when a consumer that does not fetch with `read_committed` receives transactional records, followed by an
     /// abort marker for the same producer id. This is harmless if the application tolerates aborted records.

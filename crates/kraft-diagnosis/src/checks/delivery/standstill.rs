@@ -20,8 +20,8 @@ use crate::{Circumstance, Extent, Failure, Persistence, Sentence, measured, rule
 
 rules! {
     /// Fires when commits or OffsetFetch responses show the same committed offset of a stable group for a sustained
-    /// period, well beyond its usual commit delay, while the partition's log keeps growing. A consumer that commits
-    /// rarely, or has paused the partition, can look the same.
+    /// period, well beyond its usual commit delay, while the partition's log keeps growing. The consumer may just
+    /// commit rarely, or have paused the partition.
     problem OFFSET_STANDSTILL = "offset_standstill", "Group's committed offset does not advance while the log grows", state,
         consequence;
 }

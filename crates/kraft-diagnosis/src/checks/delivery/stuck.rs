@@ -24,32 +24,31 @@ use crate::{
 
 rules! {
     /// Fires when a consumer repeatedly commits the same offset of a partition for a sustained period, although its
-    /// Fetch responses show records at or beyond that offset. A consumer that has paused the partition, or takes long
-    /// for one record, looks the same.
+    /// Fetch responses show records at or beyond that offset. The consumer may just have paused the partition, or need
+    /// long for one record.
     problem GROUP_STUCK = "group_stuck", "Group keeps committing the same offset despite its lag", state;
     /// Fires when an active member that has fetched records beyond the committed offset goes on fetching, but its
-    /// group, which has committed before, does not advance that offset for much longer than usual. An application that
-    /// commits rarely or irregularly looks the same.
+    /// group, which has committed before, does not advance that offset for much longer than usual. The application may
+    /// just commit rarely or irregularly.
     problem COMMITS_STOPPED = "commits_stopped", "Group gets records but no longer commits", state, consequence;
-    /// Fires when consumers of a group repeatedly look up their position with OffsetFetch, start at the same offset
-    /// on a new connection and receive records, but commit nothing beyond it for a sustained period.
-    /// A job that rereads the same records on each run without
-    /// committing looks the same.
+    /// Fires when consumers of a group repeatedly look up their position with OffsetFetch, start at the same offset on
+    /// a new connection and receive records, but commit nothing beyond it for a sustained period. This is normal for a
+    /// job that rereads the same records on each run.
     problem CONSUMER_RESTART_LOOP = "consumer_restart_loop", "Consumers keep restarting at the same offset", state;
     /// Fires when a consumer repeatedly goes back to the same offset and receives the same records for a sustained
-    /// period, and is still doing so around its last captured Fetch. An error handler that retries a record on purpose
-    /// looks the same.
+    /// period, and is still doing so around its last captured Fetch. An error handler may be retrying the record on
+    /// purpose.
     problem REFETCH_LOOP = "refetch_loop", "Consumer keeps fetching the same records", state;
     /// Fires when a member of a stable group stops fetching one of its partitions for a sustained period, without a new
-    /// assignment, error or redirect, while it goes on sending Fetch requests. A partition that is paused on purpose
-    /// looks the same.
+    /// assignment, error or redirect, while it goes on sending Fetch requests. It is harmless if the partition is
+    /// paused on purpose.
     problem PARTITION_NOT_FETCHED = "partition_not_fetched", "Consumer owns a partition but does not fetch it", state;
     /// Fires when a consumer stalls, and for most of that time its host had an outage at one of its brokers, its requests
     /// for the partition got errors, or an open transaction blocked the partition. It takes the place of `group_stuck`,
     /// `commits_stopped` and similar rules.
     warning CONSUMER_BLOCKED = "consumer_blocked", "Consumer is stalled during an outage, errors or an open transaction", state, consequence;
     /// Fires when a group successfully commits a lower offset for a partition than in its previous commit at the same
-    /// coordinator. A deliberate offset reset, or a seek to reprocess records, looks the same.
+    /// coordinator. It is harmless after a deliberate offset reset or seek.
     problem OFFSET_REWIND = "offset_rewind", "Group's committed offset moves backward";
     /// Fires when a consumer is stalled or looping at, or shortly before, a record whose value lacks the Schema
     /// Registry prefix, while another value that it fetched from the partition has one. In a topic that mixes formats
@@ -57,8 +56,8 @@ rules! {
     cause MISSING_SCHEMA_PREFIX = "stuck_at_unknown_magic_byte",
         "Consumer is stuck at a record without the Schema Registry prefix";
     /// Fires when a consumer is stalled or looping at the offset where it started or rewound, the batch there is
-    /// compressed with Snappy, LZ4 or Zstandard, and the client is not recognized as Java or librdkafka. Any other
-    /// failure on that batch looks the same.
+    /// compressed with Snappy, LZ4 or Zstandard, and the client is not recognized as Java or librdkafka. The consumer
+    /// may also fail on that batch for another reason.
     cause UNKNOWN_CODEC = "stuck_at_compressed_batch", "Consumer is stuck at a batch whose codec its library may lack";
 }
 

@@ -16,8 +16,8 @@ use crate::{
 
 rules! {
     /// Fires when Fetch responses to a consumer show the same last stable offset, below the high watermark, for a
-    /// sustained period and much longer than most transactions in the partition. A producer that commits rarely by design,
-    /// such as at checkpoints, can look the same.
+    /// sustained period and much longer than most transactions in the partition. This is normal for a producer that
+    /// commits rarely, such as at checkpoints.
     problem TRANSACTION_OPEN = "transaction_open", "Open transaction blocks read_committed consumers", state;
 }
 

@@ -15,9 +15,9 @@ use crate::{
 };
 
 rules! {
-    /// Fires when a Fetch response shows a partition ending below offsets the consumer had already received, or a broker
-    /// assigns an offset that another one has acknowledged. It also fires when a follower that may have been in
-    /// sync is told to truncate after an unclean election. An uncaptured topic re-creation can look the same.
+    /// Fires when a Fetch response shows a partition ending below offsets the consumer had already received, or a
+    /// broker assigns an offset that another one has acknowledged. It also fires when a follower that may have been in
+    /// sync is told to truncate after an unclean election. The topic may also have been re-created outside the capture.
     problem LOG_TRUNCATED = "log_truncated", "Partition has lost records at the end of its log";
     /// Fires when the capture shows an unclean leader election for a partition, and under that leader the log ends
     /// below an offset it had reached, or a follower that may have been in the ISR is told to truncate.

@@ -26,8 +26,8 @@ use crate::{
 
 rules! {
     /// Fires when a client gets broker addresses from Metadata or FindCoordinator but sends only bootstrap requests,
-    /// and either keeps asking or is given a loopback address by a remote broker. A capture that misses its traffic to
-    /// the other brokers looks the same.
+    /// and either keeps asking or is given a loopback address by a remote broker. The capture may just lack the
+    /// client's traffic to the other brokers.
     problem NEVER_CONNECTS = "never_connects", "Client gets metadata but connects to no broker", state;
     /// Fires when a client that is not a broker or controller gets an ApiVersions response from a controller listener,
     /// and gets no further than ApiVersions and SASL on any connection. An admin client with `bootstrap.controllers`

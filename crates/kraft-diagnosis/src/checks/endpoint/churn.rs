@@ -18,16 +18,16 @@ use crate::{
 rules! {
     /// Fires when successive connections of a producer or consumer to one server keep being closed by the server, or
     /// cut off by the client in a regular pattern, with a reset or with a response outstanding. A short idle timeout on
-    /// the broker or a proxy can look the same.
+    /// the broker or a proxy can also trigger it.
     problem RECONNECT_LOOP = "reconnect_loop", "Connections of a producer or consumer keep being closed", consequence;
-    /// Fires when a server repeatedly closes successive connections from one host although it responds to
-    /// other regular requests of that client, each time with a request outstanding or right after a Produce request with `acks=0`. A proxy
-    /// that closes them looks the same.
+    /// Fires when a server repeatedly closes successive connections from one host although it responds to other regular
+    /// requests of that client, each time with a request outstanding or right after a Produce request with `acks=0`.
+    /// The server may be a proxy.
     note CLOSED_REPEATEDLY = "connections_closed_repeatedly", Warn, Sequence,
         "Server repeatedly closes working connections", of_connection, observation, can_end;
     /// Fires when a host opens many connections to a broker in quick succession, sends a single Produce request on each
-    /// apart from bootstrap requests, and closes it right away. A script that runs a command-line producer in a loop
-    /// looks the same.
+    /// apart from bootstrap requests, and closes it right away. This is normal for a script that runs a command-line
+    /// producer in a loop.
     warning CONNECTION_PER_MESSAGE = "connection_per_message", Warn, Sequence,
         "Producer opens a new connection for each Produce request", of_connection;
 }

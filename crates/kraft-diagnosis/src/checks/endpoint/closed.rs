@@ -39,7 +39,7 @@ rules! {
         "Client uses a version that Kafka 4 has dropped", of_connection;
     /// Fires when a broker repeatedly closes connections from one host on a large Produce request, or while a very
     /// large request is still arriving, having served at most bootstrap requests on them, and keeps accepting new
-    /// connections. A proxy with a size limit looks the same.
+    /// connections. The size limit may also be that of a proxy.
     note REQUEST_TOO_LARGE = "request_too_large", Error, Sequence,
         "Broker closes connections on large requests", of_connection;
     /// Fires when a server repeatedly closes connections without SASL at their first regular request, either after
@@ -49,7 +49,7 @@ rules! {
     cause SASL_REQUIRED = "sasl_required", Error, Sequence, "Listener likely requires SASL", of_connection, stuck_at(JoinStep::Sasl);
     /// Fires when a server closes a connection without responding to the TLS ClientHello, and either has been seen
     /// speaking plaintext Kafka, or does so repeatedly and appears to be Kafka by its traffic or port. In the second
-    /// case, a proxy without a working backend looks the same.
+    /// case, it may be a proxy without a working backend.
     cause TLS_TO_PLAINTEXT_LISTENER = "tls_to_plaintext_listener", Error, Sequence,
         "TLS client is likely on a plaintext listener", of_connection;
     /// Fires when a server closes a new connection that appears to be for Kafka before any response, right after

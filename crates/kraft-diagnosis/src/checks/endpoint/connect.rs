@@ -14,18 +14,18 @@ use crate::{Episode, Failure, FailureSink, Finding, LIKELY, Recorder, Sentence, 
 
 rules! {
     /// Fires when connection attempts to a usual or configured broker port are repeatedly refused or unanswered, and
-    /// the capture shows no advertised address and no successful bootstrap for the hosts involved. A client that is
-    /// started before its broker looks the same.
+    /// the capture shows no advertised address and no successful bootstrap for the hosts involved. It is harmless if
+    /// the client was only started before its broker.
     cause NO_BROKER_FOUND = "no_broker_found", Note, Sequence,
         "Client likely cannot reach a bootstrap server", of_connection, observation;
     /// Fires when connection attempts to an advertised address are refused or unanswered, and neither that address nor
     /// another broker has been seen working for these clients. With undecrypted TLS, a new address that keeps failing
-    /// right after the bootstrap connection is assumed to be advertised. A broker that is down looks the same.
+    /// right after the bootstrap connection is assumed to be advertised. The broker may also just be down.
     cause ADVERTISED_ADDRESS = "advertised_address", Warn, Sequence,
         "Clients cannot reach the address that a broker advertises", of_connection;
     /// Fires when connection attempts to a broker are refused or unanswered for longer than a restart takes, although
-    /// the address has worked before or clients have reached other brokers. A broker that was stopped on purpose looks
-    /// the same if the capture misses its controlled shutdown.
+    /// the address has worked before or clients have reached other brokers. A planned stop also triggers it, unless the
+    /// capture shows the controlled shutdown.
     cause BROKER_UNREACHABLE = "broker_unreachable", Warn, Sequence,
         "Clients cannot reach a broker", of_connection, observation;
     /// Fires when a SYN gets a reset from a controller, or from an address that the port and the retry pattern suggest
@@ -33,8 +33,7 @@ rules! {
     cause CONNECTION_REFUSED = "connection_refused", Note, Sequence,
         "Connection to a controller port was refused", of_connection, observation;
     /// Fires when repeated connection attempts to a controller, or to an address that the port and the retry pattern
-    /// suggest is one, are refused or unanswered for a sustained period. A controller that was stopped on purpose looks
-    /// the same.
+    /// suggest is one, are refused or unanswered for a sustained period. A planned stop also triggers it.
     cause CONTROLLER_UNREACHABLE = "controller_unreachable", Warn, Sequence,
         "Connections to a controller port are refused or unanswered", of_connection, observation;
 }

@@ -25,17 +25,17 @@ rules! {
     /// covers partly sent requests and undecrypted TLS, but not complete, readable requests or producers with `acks=0`.
     problem DATA_UNACKNOWLEDGED = "data_unacknowledged", "TCP retransmits data without getting an ACK", outage;
     /// Fires when a request on a previously idle connection gets a reset or no ACK, and the server is not seen to be
-    /// down, as in `idle_connection_lost`. A reboot of the broker's host during the idle time looks the same.
+    /// down, as in `idle_connection_lost`. The broker's host may also have rebooted in the meantime.
     cause IDLE_CONNECTION_DROPPED = "idle_connection_dropped", Warn, Sequence,
         "Idle connection was likely dropped between client and broker", of_connection, restated_by(&[&REQUEST_LOST]);
     /// Fires when a server still accepts new connections, while a large segment of a request on a busy connection is
     /// retransmitted for a sustained period, or more than one connection ends in the middle of a large message. Heavy
-    /// packet loss can look the same.
+    /// packet loss can also trigger it.
     note MTU_BLACK_HOLE = "mtu_black_hole", Warn, Sequence,
         "Large packets are likely lost, while small ones arrive", of_connection, can_end;
     /// Fires when a request, its first segment, or a TLS ClientHello has waited for a sustained period while TCP
-    /// retransmits without getting an ACK. A host that is down, a broken path, and a firewall that drops the connection
-    /// all look the same.
+    /// retransmits without getting an ACK. The host may be down, the path broken, or a firewall may be dropping the
+    /// connection.
     note REQUEST_LOST = "request_lost", Warn, Sequence,
         "Request is retransmitted without getting an ACK", of_connection, can_end, observation, outage;
 }

@@ -21,7 +21,7 @@ rules! {
     /// TCP handshake. A single lost SYN-ACK does this, too, and only delays the connection.
     problem HANDSHAKE_INCOMPLETE = "handshake_incomplete", "Client does not complete the TCP handshake", outage;
     /// Fires when either side ends a TLS handshake with an alert, or closes the connection partway through it, at a
-    /// server that is or may be Kafka. A client that exits during the handshake, or a TLS scanner, can look the same.
+    /// server that is or may be Kafka. A TLS scanner, or a client that exits during the handshake, can also trigger it.
     problem HANDSHAKE_FAILED = "handshake_failed", "TLS handshake fails";
     /// Fires when a client closes a new connection after its ApiVersions request has got UNSUPPORTED_VERSION, and is not
     /// served by that server afterwards. Some clients reconnect in order to retry with an older version, which is normal.

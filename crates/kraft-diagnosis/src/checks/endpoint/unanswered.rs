@@ -24,7 +24,7 @@ use crate::{
 rules! {
     /// Fires when a client closes a previously working connection while a response is late, not counting the long poll
     /// that the request allows, a throttle time or the wait for a rebalance. BrokerHeartbeat also counts on a new
-    /// connection. A client that exits during a slow request looks the same.
+    /// connection. The client may just have exited during a slow request.
     problem REQUEST_TIMEOUT = "request_timeout", "Client gives up on a request whose response is late", consequence;
     /// Fires when the oldest request on an open connection is long overdue at the end of the capture, beyond any long
     /// poll or throttle time. Requests that wait for a rebalance, and connections on which the capture may have missed
@@ -39,18 +39,18 @@ rules! {
     /// it gets no response for that API from that broker.
     problem CLOSED_BEFORE_RESPONSE = "closed_before_response", "Client closes the connection before a response is due";
     /// Fires when a client closes its connection with a long overdue request that TCP has acknowledged, or a TLS
-    /// ClientHello or encrypted request goes unanswered for long or repeatedly. A network failure after the ACK, or a
-    /// proxy with a dead backend, looks the same.
+    /// ClientHello or encrypted request goes unanswered for long or repeatedly. The cause may also be a network failure
+    /// after the ACK, or a proxy with a dead backend.
     note BROKER_HANGS = "broker_hangs", Warn, Sequence,
         "Requests are acknowledged by TCP, but get no response", of_connection, can_end, observation, outage;
     /// Fires when a controller, or a server on the controller port, repeatedly accepts connections over a sustained
-    /// period but sends nothing in response to their first data before the client closes them. A proxy with an
-    /// unreachable backend can look the same.
+    /// period but sends nothing in response to their first data before the client closes them. The server may be a
+    /// proxy that cannot reach its backend.
     cause CONTROLLER_UNRESPONSIVE = "controller_unresponsive", Warn, Sequence,
         "Server on a controller port accepts connections but does not respond", of_connection, observation;
     /// Fires when a client closes its connection while the response to a request that TCP has acknowledged is late, or
-    /// more than once while it waits for the server during SASL authentication. A client that exits at that moment
-    /// looks the same.
+    /// more than once while it waits for the server during SASL authentication. The client may just have exited at that
+    /// moment.
     cause REQUEST_ABANDONED = "request_abandoned", Note, Sequence,
         "Client abandoned a request that got no response", of_connection, observation;
     /// Fires when a client repeatedly, over a sustained period, closes its connection after the broker has held a

@@ -32,7 +32,7 @@ rules! {
     /// with Kafka.
     note NAME_UNRESOLVED = "name_unresolved", "Host name that may be Kafka's does not resolve", state;
     /// Fires when a server that is not known to be Kafka uses TLS, typically on another port of a broker's host or
-    /// between hosts that exchange no readable Kafka requests. Any other TLS service there looks the same.
+    /// between hosts that exchange no readable Kafka requests. It may be any other TLS service.
     note UNKNOWN_TLS = "unknown_tls", "TLS on an unknown port may carry Kafka", state;
     /// Fires when connections to a port near Kafka's default are failing, the port is not configured as a broker port,
     /// and neither host has any readable Kafka request. Other programs, such as Prometheus, use these ports, too.

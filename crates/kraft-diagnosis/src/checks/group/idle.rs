@@ -23,15 +23,15 @@ rules! {
     /// consumer in a group with more members than partitions.
     problem MEMBER_WITHOUT_PARTITION = "member_without_partition", "Consumer has no partition", state;
     /// Fires when a member of a stable group has partitions and keeps sending heartbeats, but has neither fetched nor
-    /// advanced a committed offset for an unusually long time. A consumer that has paused its partitions, or is working
-    /// through a slow batch, looks the same.
+    /// advanced a committed offset for an unusually long time. The consumer may just have paused its partitions, or be
+    /// working through a slow batch.
     problem MEMBER_IDLE = "member_idle", "Consumer sends heartbeats but does not fetch", state;
     /// Fires when a StreamsGroupHeartbeat response has the status MISSING_SOURCE_TOPICS. This can happen briefly if the
     /// application is started just before its source topics are created.
     problem SOURCE_TOPICS_MISSING = "source_topics_missing", Warn, Sequence,
         "Source topics of a Streams application are missing", can_end;
     /// Fires when a consumer sends Heartbeat v0 to a Kafka 4 broker and has sent ListOffsets v1, both typical of Kafka
-    /// 0.10 clients, but still no Fetch some time later. Such a consumer with paused partitions looks the same.
+    /// 0.10 clients, but still no Fetch some time later. It may just have paused its partitions.
     note NO_COMMON_VERSION = "no_common_version", Warn, Sequence,
         "Consumer likely supports no version of Fetch that Kafka 4 accepts";
 }

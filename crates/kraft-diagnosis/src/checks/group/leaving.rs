@@ -25,20 +25,20 @@ rules! {
     problem MEMBER_TIMED_OUT = "member_timed_out", "Consumer drops out of its group",
         restated_by(&[&UNPROMPTED_REJOIN, &rebalances::MEMBER_CHURN]);
     /// Fires when members that have sent no LeaveGroup request repeatedly disappear from the member list in the group
-    /// leader's JoinGroup response. Static members and Kafka Streams applications stop without LeaveGroup by design, so
-    /// scaling them down can look the same.
+    /// leader's JoinGroup response. This is normal when you scale down static members or Kafka Streams, which stop
+    /// without LeaveGroup.
     problem MEMBERS_DROPPED = "members_dropped", "Group keeps losing members that have not left";
     /// Fires when consumers of a group repeatedly join it again, either as established members that no response has
-    /// told to rejoin, or on the connection on which they have left it. An application that changes its subscription on
-    /// purpose looks the same.
+    /// told to rejoin, or on the connection on which they have left it. It is harmless if the application changes its
+    /// subscription on purpose.
     problem UNPROMPTED_REJOIN = "unprompted_rejoin", "Consumer keeps rejoining its group unprompted";
     /// Fires when a consumer's LeaveGroup request gives a poll timeout as its reason, as the Java consumer does when
     /// the application has not called `poll()` within `max.poll.interval.ms`.
     note MAX_POLL_INTERVAL_EXCEEDED = "max_poll_interval_exceeded", Warn, Sequence,
         "Consumer left its group because it did not call poll() in time", can_end;
     /// Fires when a consumer repeatedly leaves its group without giving a reason, each time after being a member for at
-    /// least its `max.poll.interval.ms`, and rejoins on the same connection. An application that unsubscribes and
-    /// subscribes again looks the same.
+    /// least its `max.poll.interval.ms`, and rejoins on the same connection. Unsubscribing and subscribing again also
+    /// triggers it.
     note REJOIN_LOOP = "rejoin_loop", Warn, Sequence, "Consumer keeps leaving and rejoining, likely because it polls too late", can_end;
     /// Fires when a member has sent nothing to its group for longer than its session timeout, and then gets
     /// UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH, or is missing from the group leader's JoinGroup response without
@@ -46,8 +46,8 @@ rules! {
     note MEMBER_SESSION_EXPIRED = "member_session_expired", Warn, Response,
         "Group has removed a consumer that sent no heartbeat", can_end;
     /// Fires when a consumer that has been a member for at least its `max.poll.interval.ms` leaves without giving a
-    /// reason, and its offset commit then fails with UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH. An application that
-    /// commits after unsubscribing looks the same.
+    /// reason, and its offset commit then fails with UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH. Committing after
+    /// `unsubscribe()` also triggers it.
     note COMMIT_AFTER_LEAVE = "commit_after_leave", Warn, Response,
         "Consumer commits after it has left its group", can_end;
     /// Fires when a member has closed its connection to the coordinator without leaving the group, and is missing from

@@ -25,10 +25,11 @@ rules! {
     /// REBALANCE_IN_PROGRESS or UNKNOWN_MEMBER_ID.
     problem JOIN_REJECTED = "join_rejected", "Member's last JoinGroup or SyncGroup request has failed", state;
     /// Fires when a group rebalances many times in close succession over a sustained period, not counting rebalances in
-    /// which the capture shows only first joins. A rolling deployment of its consumers can look the same.
+    /// which the capture shows only first joins. This can be normal during a rolling deployment.
     problem REBALANCE_STORM = "rebalance_storm", "Group keeps rebalancing", state, consequence;
     /// Fires when consumers keep leaving a group soon after they have joined it, with new joins between the leaves.
-    /// Leaves that are attributed to a poll timeout do not count. Short-lived jobs that share a group id look the same.
+    /// Leaves that are attributed to a poll timeout do not count. This is normal for short-lived jobs that share a
+    /// group id.
     problem MEMBER_CHURN = "member_churn", "Consumers keep leaving their group soon after they have joined";
 }
 

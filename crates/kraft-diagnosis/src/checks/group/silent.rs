@@ -18,8 +18,8 @@ rules! {
     /// offsets outside Kafka.
     problem MEMBERS_GONE = "members_gone", "All consumers have disconnected without leaving or committing", consequence;
     /// Fires when a member keeps its connection to the coordinator open but sends no group request for longer than its
-    /// session timeout, or for a sustained period after REBALANCE_IN_PROGRESS. A host that was removed without closing
-    /// its connections looks the same.
+    /// session timeout, or for a sustained period after REBALANCE_IN_PROGRESS. Its host may also have been removed
+    /// without closing its connections.
     problem MEMBER_SILENT = "member_silent", "Consumer stays connected, but neither sends heartbeats nor rejoins", state;
 }
 

@@ -18,8 +18,8 @@ rules! {
     /// metadata refresh, and a custom assignor may omit partitions on purpose.
     problem PARTITION_UNASSIGNED = "partition_unassigned", "Partition is assigned to no member of a group", state;
     /// Fires when the last captured member of a group has closed its coordinator connection without leaving, no live
-    /// member remains, and much later another host still produces to a partition that the group consumed. A batch job
-    /// between its runs can look the same.
+    /// member remains, and much later another host still produces to a partition that the group consumed. This is
+    /// normal for a batch job between its runs.
     problem GROUP_ABANDONED = "group_abandoned", "Group has lost its last consumer", state;
 }
 

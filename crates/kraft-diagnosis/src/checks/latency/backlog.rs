@@ -34,8 +34,8 @@ rules! {
     /// in its commits. Partitions outside the capture may be just as busy.
     cause HOT_PARTITION = "hot_partition", "One partition gets most records";
     /// Fires when a consumer spends most of its time with a broker pausing between Fetch requests despite having
-    /// records to handle, and either its lag grows or most responses leave records waiting. A consumer that is catching
-    /// up, or limits its rate on purpose, looks the same.
+    /// records to handle, and either its lag grows or most responses leave records waiting. The consumer may just be
+    /// catching up, or limit its rate on purpose.
     note CONSUMER_SLOW = "consumer_slow", "Consumer is the bottleneck";
 }
 

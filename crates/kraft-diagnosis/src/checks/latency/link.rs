@@ -18,7 +18,7 @@ rules! {
     /// even if they cannot be decrypted.
     note PACKET_LOSS = "packet_loss", "Network loses packets";
     /// Fires when a client advertises a TCP zero window to a broker for a substantial share of their connections' time.
-    /// A client that stops reading on purpose, to apply backpressure, looks the same.
+    /// The client may be applying backpressure on purpose.
     note ZERO_WINDOW = "zero_window", "Client advertises a zero window: it does not read its socket";
     /// Fires when a producer or consumer with a long round-trip time spends most of its time transferring large
     /// messages, without significant packet loss. In addition, the data per round trip approaches the receive window or

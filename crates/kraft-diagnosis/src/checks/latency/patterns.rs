@@ -28,7 +28,7 @@ rules! {
     /// commit in flight most of the time. This may be intended, to limit reprocessing after a crash.
     note COMMIT_PER_RECORD = "commit_per_record", "Consumer commits after each record";
     /// Fires when a client gets many successful Metadata responses, averaging several per second across all brokers
-    /// from the first to the last. Many processes that share a host and a client id look the same.
+    /// from the first to the last. The requests may also come from many processes that share a host and a client id.
     note METADATA_STORM = "metadata_storm", "Client requests metadata many times per second";
 }
 

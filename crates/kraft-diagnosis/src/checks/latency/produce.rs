@@ -13,7 +13,7 @@ use crate::{Argument, Citation, Finding, rules, say};
 rules! {
     /// Fires when a producer's requests with `acks=all` are slow or queue up at a broker, and the followers' Fetch
     /// requests show that most of the service time is spent waiting for one follower after the others have the records.
-    /// A follower in a distant data center looks the same.
+    /// This is normal for a follower in a distant data center.
     note FOLLOWER_SLOW = "follower_slow", "Produce requests wait for one slow follower";
     /// Fires when a broker is handling a producer's requests nearly all the time, most of them wait noticeably behind
     /// earlier ones on the connection, and the mean queue time is many times the service time. A producer may pipeline

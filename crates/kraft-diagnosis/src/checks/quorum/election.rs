@@ -23,7 +23,7 @@ rules! {
     lint LATE_RESIGNATION = "late_resignation", Chat, Request, "Leader resigns from an old epoch";
     lint LEADER_CHANGED = "leader_changed", Note, Sequence, "Quorum has a new leader";
     /// Fires when quorum messages name a leader for a new epoch many times in close succession, whether or not it is
-    /// the same node. Restarting the active controller again and again looks the same.
+    /// the same node. Repeated restarts of the active controller also trigger it.
     problem ELECTION_LOOP = "election_loop", "Quorum keeps electing leaders";
     /// Fires when a node becomes the quorum leader although its log, according to its last request, ends clearly before
     /// a high watermark seen earlier. Also fires when a Fetch response tells a node to truncate metadata records of the
@@ -31,7 +31,7 @@ rules! {
     problem METADATA_LOST = "metadata_lost", Error, Sequence, "Leader lacks records of the metadata log";
     event LEADER_STEPPED_DOWN = "leader_stepped_down", Note, Response, "Leader has resigned";
     /// Fires when quorum messages name two different nodes as the leader of the same epoch, under the same known
-    /// cluster id. Separate clusters that were formatted with the same cluster id can look the same.
+    /// cluster id. They may belong to separate clusters that were formatted with the same id.
     problem TWO_LEADERS = "two_leaders", Warn, Sequence, "Two leaders in the same epoch";
 }
 

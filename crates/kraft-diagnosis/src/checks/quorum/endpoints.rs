@@ -14,8 +14,8 @@ rules! {
     problem LOCAL_CONTROLLER = "local_controller", Error, Response,
         "Controller address that other machines cannot reach";
     /// Fires when a successful Fetch or FetchSnapshot response for the metadata log names one node as the leader, but
-    /// comes from an address previously known as another node's. An IP address that was reassigned to another
-    /// controller looks the same.
+    /// comes from an address previously known as another node's. It is harmless if the IP address was reassigned to
+    /// another controller.
     note SHARED_ADDRESS = "shared_address", Note, Response, "One address has responded as several controllers";
 }
 

@@ -27,7 +27,7 @@ rules! {
     note CONTROLLERS_LOST_LOG = "controllers_lost_log", Error, Response,
         "Node's metadata log is ahead of the leader's", can_end;
     /// Fires when a node's Fetch request for the metadata log promptly gets an error that names the node's own id as
-    /// the leader of a later epoch, as for `fetcher_named_as_leader`. The real leader looks the same if it has just
+    /// the leader of a later epoch, as for `fetcher_named_as_leader`. The node may also be the real leader, just
     /// restarted with empty storage.
     cause NODE_HAS_LEADER_ID = "node_has_leader_id", Error, Response, "Node likely has the id of the active controller";
 }

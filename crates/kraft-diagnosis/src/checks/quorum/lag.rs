@@ -47,7 +47,7 @@ rules! {
     problem EXITS_ON_LEADER_DISCOVERY = "exits_on_leader_discovery", Error, Sequence,
         "Node disconnects or restarts after it learns who the leader is", stuck_at(JoinStep::FindingLeader);
     /// Fires when a node repeatedly sends FetchSnapshot requests for the beginning of the same metadata snapshot
-    /// without completing the transfer. A node that keeps restarting during the transfer looks the same.
+    /// without completing the transfer. The node may also be restarting during each transfer.
     problem SNAPSHOT_FETCH_LOOP = "snapshot_fetch_loop", Warn, Sequence, "Transfer of the metadata snapshot keeps restarting", can_end, stuck_at(JoinStep::FetchingMetadata);
     /// Fires when a successful FetchSnapshot response still leaves a metadata snapshot incomplete, a sustained period
     /// after the node first requested that snapshot. A large snapshot on a slow link may need that long.

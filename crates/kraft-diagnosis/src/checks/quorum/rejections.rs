@@ -40,7 +40,7 @@ rules! {
     /// controller's disk is replaced, until its old voter entry is removed.
     cause QUORUM_VOTER_KEY = "quorum_voter_key", Warn, Response, "Request was meant for another voter";
     /// Fires when a request of the Raft protocol, such as Vote or Fetch, gets UNKNOWN_SERVER_ERROR before the capture
-    /// has shown any leader of that quorum. Any other unexpected exception in the controller looks the same.
+    /// has shown any leader of that quorum. The error may also stem from any other exception in the controller.
     note AUTHORIZER_NOT_READY = "authorizer_not_ready", Error, Response,
         "Controller likely cannot authorize requests yet", can_end;
     event QUORUM_UNKNOWN_EPOCH = "quorum_unknown_epoch", Note, Response,

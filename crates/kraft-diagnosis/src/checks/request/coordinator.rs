@@ -21,7 +21,7 @@ rules! {
     cause TOO_FEW_BROKERS = "too_few_brokers", Error, Response,
         "Cluster likely has too few brokers for a coordinator's internal topic";
     /// Fires when an offset commit without a member id fails with UNKNOWN_MEMBER_ID, and the client has not been seen
-    /// joining a group. A member that lost its id before the capture began can look the same.
+    /// joining a group. The client may also be a member that lost its id before the capture began.
     cause COMMIT_BY_NON_MEMBER = "commit_by_non_member", Error, Response,
         "Client commits offsets for a group without being a member";
     /// Fires when a group request of a static member fails with FENCED_INSTANCE_ID or UNRELEASED_INSTANCE_ID. This can

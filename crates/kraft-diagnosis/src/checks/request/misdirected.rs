@@ -16,18 +16,18 @@ use crate::{
 
 rules! {
     /// Fires when a client gets NOT_LEADER_OR_FOLLOWER or NOT_COORDINATOR in a series of failed attempts, and its
-    /// Metadata lists several brokers with the same address. Behind a Kafka-aware proxy, an ordinary leader change can
-    /// look the same.
+    /// Metadata lists several brokers with the same address. Behind a Kafka-aware proxy, it may be an ordinary leader
+    /// change.
     cause WRONG_BROKER = "wrong_broker", Error, Response,
         "Requests likely reach the wrong one of several brokers with the same address";
     /// Fires when one server keeps responding to a client with NOT_LEADER_OR_FOLLOWER for a sustained period, naming
-    /// the same leader and epoch each time, and is not known to be advertised by a different broker. A leader that has
-    /// failed to load its partition looks the same.
+    /// the same leader and epoch each time, and is not known to be advertised by a different broker. The server may
+    /// also be the leader, and have failed to load the partition.
     note ADDRESS_OF_OTHER_BROKER = "address_of_other_broker", Error, Response,
         "Broker's address likely routes to a different broker", blames_endpoint, can_end;
     /// Fires when a client gets Metadata responses with two different cluster ids, and either produces to the same
-    /// topic in both clusters or repeatedly gets errors. Writing to both may be intended, and two programs on one host
-    /// with the same client id look the same.
+    /// topic in both clusters or repeatedly gets errors. It is harmless if that is intended, or if two programs on the
+    /// host share the client id.
     note TWO_CLUSTERS = "two_clusters", "Client uses two clusters", severity(Severity::Note);
 }
 

@@ -17,7 +17,7 @@ rules! {
     /// may just be waiting for a topic that is created later.
     note TOPIC_MISSING = "topic_missing", Warn, Response, "Client requests a topic that does not exist", can_end;
     /// Fires when Metadata responses have reported LEADER_NOT_AVAILABLE for a topic, or for any of its partitions, for
-    /// longer than a normal leader election takes. A topic that is slow to be created can look the same.
+    /// longer than a normal leader election takes. The topic may just be slow to be created.
     note NO_PARTITION_LEADER = "no_partition_leader", Warn, Response,
         "Topic has partitions without a leader", observation, can_end;
 }
