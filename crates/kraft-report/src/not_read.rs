@@ -84,9 +84,11 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
     }
     let mut list = NotReadList::of_traffic(analysis.state());
     list.entries.extend(resets);
-    list.entries.extend(describe_oversized_messages(
-        analysis.state().capture.coverage.oversized_messages,
-    ));
+    let coverage = &analysis.state().capture.coverage;
+    list.entries
+        .extend(describe_oversized_messages(coverage.oversized_messages));
+    list.entries
+        .extend(describe_unverified_messages(coverage.unverified_messages));
     list.add_missing_tcp();
     list.add_clock_faults();
     list.add_mixed_names();
@@ -213,6 +215,19 @@ pub fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -> Optio
              docs/reference/limits.md",
             limits::SHOWN_RECORD_BYTES >> 20
         ),
+    )?;
+    entry.reason = NotReadReason::Limit;
+    Some(entry)
+}
+
+/// The entry for a number of messages whose records are too large to verify, and the frame of the first one.
+fn describe_unverified_messages(count_and_frame: Option<(u64, u32)>) -> Option<NotRead> {
+    let mut entry = describe_undecoded(
+        count_and_frame,
+        MESSAGES,
+        "exceeded the limits of decompression, so some batches were only verified by their checksums",
+        "If that is enough, as for the padding of a load test, add --no-verify (in tshark: -o kraft.verify:FALSE). \
+         kraftshark records reads larger batches. For the limits, see docs/reference/limits.md",
     )?;
     entry.reason = NotReadReason::Limit;
     Some(entry)
@@ -405,7 +420,7 @@ impl NotReadList<'_> {
             "The capture has only one direction of {some}, so little can be judged",
             some = self.share_of_connections(count)
         );
-        let remedy = "Capture on all interfaces, with a filter without src or dst: tcpdump -i any -w kraft.pcap tcp";
+        let remedy = "Capture on all interfaces, with a filter without src or dst: tcpdump -i any -w kafka.pcap tcp";
         self.push(NotReadReason::OneDirection, count, text, remedy);
     }
 
@@ -427,7 +442,7 @@ impl NotReadList<'_> {
             "Packets are missing from the capture in {places}. The receiver acknowledged them, so they were dropped by the capture, not by the network",
             places
         );
-        let remedy = "Capture with a larger buffer and a narrower filter: tcpdump -B 262144 -w kraft.pcap port 9092. \
+        let remedy = "Capture with a larger buffer and a narrower filter: tcpdump -B 262144 -w kafka.pcap port 9092. \
                       If it has several files, is one missing?";
         self.push(NotReadReason::PacketsMissing, count, text, remedy);
     }
