@@ -15,6 +15,7 @@ mod endpoint;
 mod eviction;
 mod group;
 mod hosts;
+pub(crate) mod member_fetches;
 mod partition;
 mod quorum;
 pub mod raft;

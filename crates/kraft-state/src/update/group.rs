@@ -34,6 +34,7 @@ pub const SERVING_CODES: [i64; 4] = [
 pub(super) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut State) -> PendingGroupRequest {
     let pending = to_pending(facts, request, state);
     let member = state.member(pending.group, pending.member);
+    let is_known_member = member.is_some();
     let reconnects = member.is_some_and(|member| state.has_lost_coordinator(member));
     if let Some(group) = state.groups.all.peek_mut(&pending.group) {
         group.forget_if_outdated(facts.now);
@@ -45,6 +46,7 @@ pub(super) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut Stat
 
     let client = state.clients.all.entry(facts.client);
     let mut membership = Membership::after_request(client.membership, pending.group, facts.id, &state.names);
+    membership.record_member(pending.member, is_known_member);
     if request.action == MemberAction::Join {
         membership.on_join_request(facts.connection, facts.now);
     }

@@ -10,7 +10,7 @@ use crate::facts::{
     ChangeSubject, ChangeValue, ClientKey, Facts, FetchedPartition, PartitionEntry, PendingCommit, ProduceInfo,
     RequestInfo, ResponseError, TopicPartition, offsets,
 };
-use crate::model::client::FetchHistory;
+use crate::model::connection::fetch::FetchHistory;
 use crate::model::group::progress::{CommittedOffset, GroupFetch, GroupProgress, Restarts, StartAtEnd};
 use crate::model::latency::patterns::CommitProgress;
 use crate::model::latency::tracker::FetchStats;
@@ -54,6 +54,8 @@ pub(super) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], 
     let pause = pause_before_fetch(facts, state);
     let has_redirect =
         partitions.len() < facts.partitions.len() && facts.partitions.iter().any(PartitionEntry::is_redirected);
+    let fetch = &mut state.connection_mut(facts.connection).fetch;
+    fetch.history = Some(fetch_history(fetch.history, facts, has_redirect));
     let client = state.clients.all.entry(facts.client);
     client.fetches = Some(fetch_history(client.fetches, facts, has_redirect));
     let client_group = client.group().map(|group| state.group_on(facts.connection, group));

@@ -408,8 +408,8 @@ fn not_fetched(
     state: &State,
 ) -> Option<(Component, Failure)> {
     let known = state.clients.get(client)?;
-    let latest = known.fetches?.last;
-    if latest.time - last.response.time < MAX_NORMAL_WAIT {
+    let has_gone_on = |latest: PduRef| latest.time - last.response.time >= MAX_NORMAL_WAIT;
+    if !has_gone_on(known.fetches?.last) {
         return None;
     }
     let account = state
@@ -437,10 +437,15 @@ fn not_fetched(
             .is_none_or(|assigned| assigned.contains(&target));
         member.client == client && member.first_request < last.response.pdu && !has_new_assignment && is_assigned
     };
-    group
+    let (_, owner) = group
         .members
         .recent()
         .find(|(_, member)| !member.is_session_expired(state.now) && owns_it(member))?;
+    // The later fetches may be those of another process with the same client id.
+    let latest = state.fetches_of(owner).history?.last;
+    if !has_gone_on(latest) {
+        return None;
+    }
     let text = say!(
         "{who} in group {group} has not fetched {target} for {seconds} s, while it keeps sending Fetch requests",
         who = consumer(client),

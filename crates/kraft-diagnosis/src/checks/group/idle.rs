@@ -7,7 +7,7 @@ use kraft_protocol::schema::messages::{
 use kraft_protocol::util::{Name, NameKind, PduRef};
 use kraft_state::facts::{GroupResponse, PendingGroupRequest};
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, STALE};
-use kraft_state::{Client, Connection, GroupMember, State};
+use kraft_state::{Client, Connection, FetchHistory, GroupMember, State};
 
 use super::leaving::is_settled;
 use crate::checks::context::Context;
@@ -116,15 +116,30 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 /// Checks a member of a stable group. Its work ends its own idle time, and that of a member which it has replaced.
 pub(super) fn follow_member(group: Name, member: &GroupMember, state: &State, out: &mut Recorder) {
     out.recovery(Component::Group(group), Detail::Whole, |idle| {
+        if *idle.symptom != MEMBER_IDLE {
+            return false;
+        }
         let is_later = |response: PduRef| response.frame > idle.last.at.frame;
-        let fetches = state.clients.get(member.client).and_then(|client| client.fetches);
+        let fetches = state.fetches_of(member).history;
         let has_worked = fetches.is_some_and(|it| is_later(it.last)) || member.last_advance.is_some_and(is_later);
         let has_taken_over = member.assigned.is_some_and(|(_, response)| is_later(response));
-        *idle.symptom == MEMBER_IDLE && has_worked && (has_taken_over || idle.attributes.client == Some(member.client))
+        let is_same_client = idle.attributes.client == Some(member.client);
+        has_worked && (has_taken_over || (is_same_client && !has_idle_twin(group, member, state)))
     });
     if let Some(failure) = idle_member(group, member, state) {
         record_idle(group, member, failure, state, out);
     }
+}
+
+/// Whether another live member of a group has the same client as `member`, and is idle.
+fn has_idle_twin(name: Name, member: &GroupMember, state: &State) -> bool {
+    let Some(group) = state.groups.all.get(&name) else {
+        return false;
+    };
+    group.members.recent().any(|(_, other)| {
+        let is_twin = other.client == member.client && other.first_request != member.first_request;
+        is_twin && !other.is_session_expired(state.now) && idle_member(name, other, state).is_some()
+    })
 }
 
 fn record_idle(group: Name, member: &GroupMember, failure: Failure, state: &State, out: &mut impl FailureSink) {
@@ -138,8 +153,9 @@ fn record_idle(group: Name, member: &GroupMember, failure: Failure, state: &Stat
 /// The failure of a member that has partitions, but has neither fetched nor advanced its commits for unusually long.
 fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failure> {
     let client = state.clients.get(member.client)?;
+    let fetches = state.fetches_of(member);
     let signs_of_work = [
-        client.fetches.map(|fetches| fetches.last),
+        fetches.history.map(|history| history.last),
         member.assigned.map(|(_, response)| response),
         member.last_advance,
     ];
@@ -147,9 +163,9 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     let pause = member.last_request.time - since.time;
     // Some consumers take long for each batch.
     let is_usual = pause < STALE
-        || client
-            .fetches
-            .is_some_and(|fetches| pause < fetches.usual_pause.longest * 2);
+        || fetches
+            .history
+            .is_some_and(|history| pause < history.usual_pause.longest * 2);
     if is_usual {
         return None;
     }
@@ -157,7 +173,8 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
         Some((count, _)) => count > 0,
         None => member.last_advance.is_some() || (client.group().is_some() && client.fetches.is_some()),
     };
-    let may_be_fetching = state.connections_of(member.client).any(|connection| {
+    let mut connections = state.connections_of(member.client).filter(|it| fetches.includes(it));
+    let may_be_fetching = connections.any(|connection| {
         let is_fetch = |request: &Exchange<_>| request.api.0 == FETCH_REQUEST.key;
         let has_open_fetch = connection.exchanges.next_expected().is_some_and(is_fetch);
         !connection.is_closed() && (has_open_fetch || connection.transport.gaps.may_hide_response())
@@ -165,18 +182,32 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     // A client may give up each request before its response.
     let has_asked = state
         .activity_of(client)
+        .filter(|(connection, _)| fetches.includes(connection))
         .any(|(_, work)| work.api.0 == FETCH_REQUEST.key && work.last_request_at - since.time >= STALE);
     if !has_partitions || may_be_fetching || has_asked || state.awaited_by(member.client, state.now - STALE).is_some() {
         return None;
     }
 
-    let is_visible = would_show_fetches(client, member, state);
+    let has_stayed = has_stayed(fetches.history, member, state);
+    // After a redirect or a reconnect, any other connection of the client may be that of this member.
+    if fetches.is_separate() && !has_stayed {
+        return None;
+    }
+    let is_visible = has_stayed || would_show_fetches(client, member, state);
     let coordinator = state.connection(member.connection).server();
     if !is_visible && coordinator.is_none_or(|server| state.endpoints.cluster_view(server).has_traffic) {
         return None;
     }
+    let which = match member.partitions.as_deref() {
+        Some(&[target, ..]) if fetches.is_separate() => Some(say!(
+            ". Of the consumers with this client id, it is the one with {target}",
+            target
+        )),
+        _ => None,
+    };
     let text = say!(
-        "{who} sends heartbeats to group {group}, but the capture has no Fetch from it {long}",
+        "{who} sends heartbeats to group {group}, but the capture has no Fetch from it {long}{which}",
+        which,
         who = consumer(member.client),
         group,
         long = Extent::HowLong
@@ -201,26 +232,25 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     Some(failure)
 }
 
+/// Whether a member was served on a connection since its assignment, and has kept that connection open.
+fn has_stayed(fetches: Option<FetchHistory>, member: &GroupMember, state: &State) -> bool {
+    let is_of_assignment = |response: PduRef| member.assigned.is_none_or(|(_, assigned)| assigned.pdu < response.pdu);
+    let last_connection = fetches
+        .filter(|fetches| is_of_assignment(fetches.last))
+        .and_then(|fetches| fetches.connection);
+    last_connection.is_some_and(|id| !state.connection(id).is_closed())
+}
+
 /// Whether the capture would have the Fetch requests of a member. A capture taken on one broker lacks the requests to
 /// other brokers.
 fn would_show_fetches(client: &Client, member: &GroupMember, state: &State) -> bool {
-    let is_of_assignment = |response: PduRef| member.assigned.is_none_or(|(_, assigned)| assigned.pdu < response.pdu);
-    let last_connection = client
-        .fetches
-        .filter(|fetches| is_of_assignment(fetches.last))
-        .and_then(|fetches| fetches.connection);
-    let has_stayed = last_connection.is_some_and(|id| !state.connection(id).is_closed());
-
     let mut servers = state.connections_of(member.client).filter_map(Connection::server);
     let has_several_brokers = servers.next().is_some_and(|first| servers.any(|other| other != first));
     // Only the leader of a partition is asked for its offsets.
     let is_at_leader = state
         .activity_of(client)
         .any(|(connection, work)| work.api.0 == LIST_OFFSETS_REQUEST.key && !connection.is_closed());
-    has_stayed
-        || is_at_leader
-        || has_several_brokers
-        || client.brokers.as_ref().is_some_and(|brokers| brokers.count == 1)
+    is_at_leader || has_several_brokers || client.brokers.as_ref().is_some_and(|brokers| brokers.count == 1)
 }
 
 /// A consumer fetches as soon as it knows its offsets. If it has no version in common with the broker, it only stays in its group.

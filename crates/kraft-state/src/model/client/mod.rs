@@ -9,8 +9,9 @@ use kraft_protocol::util::{
 use smallvec::SmallVec;
 
 use self::encrypted::EncryptedClients;
+use super::connection::fetch::FetchHistory;
 use super::connection::parties::ClientRole;
-use super::occurrences::{Occurrences, UsualDelay};
+use super::occurrences::Occurrences;
 use crate::facts::{BrokerList, ClientKey, Library, MemberId, MemberTimeouts};
 
 /// The maximum number of clients that are stored, and of transactional ids.
@@ -142,17 +143,6 @@ impl Clients {
     }
 }
 
-/// The Fetch responses that a consumer has received.
-#[derive(Clone, Copy, Debug)]
-pub struct FetchHistory {
-    /// The last response.
-    pub last: PduRef,
-    /// The connection of the last response; `None` after an error, when the consumer may move to another broker.
-    pub connection: Option<ConnectionId>,
-    /// The time between two responses.
-    pub usual_pause: UsualDelay,
-}
-
 /// A second cluster from which a client gets Metadata responses.
 #[derive(Clone, Copy, Debug)]
 pub struct OtherCluster {
@@ -206,6 +196,10 @@ pub struct Membership {
     group: Option<Name>,
     /// The client's last request to any group.
     pub last_request: PduId,
+    /// The member id in that request.
+    last_member: Option<MemberId>,
+    /// Whether the client has been several members at the same time, as with two processes that share a client id.
+    pub(crate) has_several_members: bool,
     /// The connection on which the client left without giving a reason, after a long time as a member.
     pub leave_connection: Option<ConnectionId>,
     /// The member id with which the client has last left.
@@ -244,6 +238,13 @@ impl Membership {
         membership.group = if is_same { Some(group) } else { None };
         membership.last_request = request;
         membership
+    }
+
+    /// Records the member id in a request. A single consumer only changes its id by joining, so a return to a known id
+    /// shows that there are several.
+    pub(crate) fn record_member(&mut self, id: Option<MemberId>, is_known: bool) {
+        self.has_several_members |= is_known && self.last_member.is_some() && self.last_member != id;
+        self.last_member = id;
     }
 
     /// Whether the client has repeatedly left without a reason and rejoined.

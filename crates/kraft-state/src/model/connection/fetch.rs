@@ -3,16 +3,28 @@
 use std::cell::OnceCell;
 
 use kraft_protocol::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
-use kraft_protocol::util::{BoundedMap, TimeDelta, limits};
+use kraft_protocol::util::{BoundedMap, ConnectionId, PduRef, TimeDelta, limits};
 
 use crate::facts::{FetchConfig, PartitionEntry, PartitionKey};
 use crate::model::ids::ClusterKey;
+use crate::model::occurrences::UsualDelay;
 
 /// The maximum number of partitions whose fetch offset is stored per connection.
 const MAX_PARTITIONS: usize = limits::PARTITIONS;
 
 /// A partition in a Fetch request, and its fetch offset; `None` if the request removes it from the fetch session.
 pub(crate) type FetchOffsetChange = (PartitionKey, Option<i64>);
+
+/// The Fetch responses that a consumer has received.
+#[derive(Clone, Copy, Debug)]
+pub struct FetchHistory {
+    /// The last response.
+    pub last: PduRef,
+    /// The connection of the last response; `None` after an error, when the consumer may move to another broker.
+    pub connection: Option<ConnectionId>,
+    /// The time between two responses.
+    pub usual_pause: UsualDelay,
+}
 
 /// The content of Fetch requests that their responses do not repeat.
 #[derive(Debug, Default)]
@@ -26,6 +38,8 @@ pub struct FetchState {
     pub offsets: BoundedMap<PartitionKey, i64, MAX_PARTITIONS>,
     /// The partitions that this request has added to `offsets`, sorted.
     added: Vec<PartitionKey>,
+    /// The responses to a consumer on this connection.
+    pub history: Option<FetchHistory>,
 }
 
 impl FetchState {

@@ -62,6 +62,8 @@ pub struct PendingRequest {
     pub holes: u16,
     /// The partitions that the response must have. `None` unless the request is Produce or a full Fetch.
     pub partitions: Option<Box<RequestedPartitions>>,
+    /// The topics that the response must have. `None` unless the request is Metadata, and lists topics.
+    pub topics: Option<Box<RequestedTopics>>,
     /// The offsets of a pipelined Fetch request. They only apply once the earlier requests have had their responses.
     pub(crate) fetch_offsets: Box<[FetchOffsetChange]>,
     /// `None` unless the exchange may turn out to be idle.
@@ -77,6 +79,15 @@ pub(crate) struct RoutineRequest {
 
 /// The partitions of a request, in its order.
 pub type RequestedPartitions = SmallVec<PartitionKey, 1>;
+
+/// The topics of a Metadata request.
+#[derive(Clone, Debug)]
+pub enum RequestedTopics {
+    /// The names, each followed by a space.
+    Names(Vec<u8>),
+    /// The number of different topic ids.
+    Ids(usize),
+}
 
 /// A TCP connection on which Kafka messages or TLS records were seen.
 #[derive(Debug)]

@@ -1,11 +1,18 @@
 //! Tests `kraft_diagnosis::checks::group::idle`.
 
-use kafka_protocol::messages::{FetchRequest, HeartbeatRequest, HeartbeatResponse, ListOffsetsRequest};
-use kraft_testing::reports::problem_rules;
+use kafka_protocol::messages::consumer_protocol_assignment::TopicPartition;
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::{
+    ConsumerProtocolAssignment, FetchRequest, FetchResponse, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest,
+    JoinGroupResponse, ListOffsetsRequest, SyncGroupRequest, SyncGroupResponse,
+};
+use kraft_testing::batches::fetch_response;
+use kraft_testing::consumer::{billing, orders, versioned};
+use kraft_testing::reports::{problem_rules, report};
 use kraft_testing::scenario::{HOST_1, Scenario};
 use kraft_testing::scenes::connections::connect_to_kafka_4;
 use kraft_testing::scenes::group::heartbeat_request;
-use kraft_testing::scenes::progress::{NOTHING, records, rules_after};
+use kraft_testing::scenes::progress::{NOTHING, records, reported_rules, rules_after};
 
 use crate::checks::pair::Pair;
 
@@ -163,4 +170,100 @@ fn join_streams_group(scenario: &mut Scenario, status: u8) {
     scenario.respond_with(connection, &HeartbeatResponse::default(), |bytes| {
         with_body(&bytes, 9, &response)
     });
+}
+
+/// Two processes with one client id on one host, each with its own partition, send a heartbeat every 5 s for 200 s. The
+/// first one fetches in each of these rounds, and the second one if `fetches_in` holds.
+fn two_processes(has_sessions: bool, fetches_in: impl Fn(i32) -> bool) -> Scenario {
+    let mut scenario = Scenario::new();
+    scenario.client_id = "worker";
+    let processes = [("a", 0), ("b", 1)].map(|(member, partition)| (member, partition, scenario.connect(HOST_1)));
+    for (member, _, connection) in processes {
+        let join = JoinGroupRequest::default()
+            .with_group_id(billing())
+            .with_member_id(member.into())
+            .with_session_timeout_ms(45_000)
+            .with_protocol_type("consumer".into());
+        scenario.request(connection, 5, &join);
+    }
+    for (member, _, connection) in processes {
+        let joined = JoinGroupResponse::default().with_member_id(member.into());
+        scenario.respond(connection, &joined.with_generation_id(1));
+    }
+    for (member, partition, connection) in processes {
+        let topic = TopicPartition::default()
+            .with_topic(orders())
+            .with_partitions(vec![partition]);
+        let assignment = versioned(&ConsumerProtocolAssignment::default().with_assigned_partitions(vec![topic]));
+        let sync = SyncGroupRequest::default().with_group_id(billing());
+        scenario.request(connection, 3, &sync.with_member_id(member.into()));
+        scenario.respond(connection, &SyncGroupResponse::default().with_assignment(assignment));
+    }
+
+    let mut fetch_counts = [0, 0];
+    for round in 0..40 {
+        for ((member, partition, connection), fetch_count) in processes.into_iter().zip(&mut fetch_counts) {
+            if partition == 0 || fetches_in(round) {
+                let epoch = if has_sessions { *fetch_count } else { -1 };
+                *fetch_count += 1;
+                let (request, response) = empty_fetch(partition, epoch);
+                scenario.request(connection, 12, &request);
+                scenario.respond(connection, &response);
+            }
+            let heartbeat = HeartbeatRequest::default().with_group_id(billing());
+            scenario.request(connection, 4, &heartbeat.with_member_id(member.into()));
+            scenario.respond(connection, &HeartbeatResponse::default());
+        }
+        scenario.pause(5000);
+    }
+    scenario
+}
+
+/// A fetch of a partition without records. In a fetch session, only the first exchange names it.
+fn empty_fetch(partition: i32, epoch: i32) -> (FetchRequest, FetchResponse) {
+    let session = if epoch < 0 { 0 } else { 7 };
+    let request = FetchRequest::default().with_session_epoch(epoch);
+    if epoch > 0 {
+        return (
+            request.with_session_id(session),
+            FetchResponse::default().with_session_id(session),
+        );
+    }
+    let partitions = vec![FetchPartition::default().with_partition(partition)];
+    let topic = FetchTopic::default().with_topic(orders()).with_partitions(partitions);
+    let mut response = fetch_response("orders", Vec::new()).with_session_id(session);
+    response.responses[0].partitions[0].partition_index = partition;
+    response.responses[0].partitions[0].high_watermark = 0;
+    (request.with_topics(vec![topic]), response)
+}
+
+#[test]
+fn a_process_that_fetches_does_not_hide_an_idle_one_with_its_client_id() {
+    for has_sessions in [true, false] {
+        assert_eq!(reported_rules(&two_processes(has_sessions, |_| true)), NOTHING);
+
+        let stuck = two_processes(has_sessions, |round| round < 3);
+        assert_eq!(reported_rules(&stuck), ["[member_idle]"]);
+        let report = report(&stuck);
+        let idle = &report.warnings[0];
+        assert!(idle.ongoing && idle.periods.len() == 1, "{report}");
+        assert!(
+            idle.text.contains("185 s") && idle.text.ends_with("orders-1"),
+            "{report}"
+        );
+        assert!(idle.related.is_empty() && report.resolved.is_empty(), "{report}");
+    }
+}
+
+#[test]
+fn one_of_two_processes_with_a_client_id_may_resume() {
+    for has_sessions in [true, false] {
+        let report = report(&two_processes(has_sessions, |round| !(3..15).contains(&round)));
+        let entries = [&report.problems, &report.warnings, &report.resolved];
+        let entries = Vec::from_iter(entries.into_iter().flatten());
+        assert!(
+            matches!(entries[..], [only] if only.rule == "member_idle" && !only.ongoing),
+            "{report}"
+        );
+    }
 }
