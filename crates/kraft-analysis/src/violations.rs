@@ -80,6 +80,10 @@ fn check_request(decoded: &DecodedPdu, request: &CheckedPdu, pending: &mut Pendi
         }
         Body::FetchRequest(view) => partitions::check_fetch_request(request, view, decoded.partitions, &mut requested),
         Body::JoinGroupRequest(_) => subscription::check(request, pending.info.group_request()?.group, decoded.tape),
+        Body::MetadataRequest(view) => {
+            pending.topics = metadata::requested_topics(view).map(Box::new);
+            None
+        }
         Body::SaslAuthenticateRequest(_) => return encoding::check_sasl_authenticate(request),
         _ => None,
     };
@@ -116,7 +120,7 @@ fn check_response(decoded: &DecodedPdu, response: &CheckedPdu) -> Option<Finding
         Body::JoinGroupResponse(_) => {
             subscription::check(response, exchange?.fact.info.group_request()?.group, decoded.tape)
         }
-        Body::MetadataResponse(view) => metadata::check(response, view),
+        Body::MetadataResponse(view) => metadata::check(response, view, exchange?.fact.topics.as_deref()),
         _ => None,
     }
 }

@@ -183,7 +183,7 @@ fn check_end(state: &State, out: &mut Finalizer) {
     request::errors::drop_resolved_damage(out);
     out.retract_mixed();
     revise::unknown_versions::at_end(state, out);
-    protocol::at_end(&successes, out);
+    protocol::at_end(state, &successes, out);
     revise::victims::at_end(state, out);
     revise::planned::at_end(state, out);
     revise::afterwards::at_end(state, out);

@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 use foldhash::HashMap;
 use kraft_protocol::util::{Direction, FindingId, PduRef};
+use kraft_state::State;
 use kraft_state::facts::TopicPartition;
 use kraft_state::thresholds::RESPONSE_TIMEOUT;
 
@@ -82,9 +83,9 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 }
 
 /// Ends the violations that have passed, and lets invalid responses explain the readers that make no progress.
-pub(super) fn at_end(successes: &ClientSuccesses, out: &mut Finalizer) {
+pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Finalizer) {
     encoding::at_end(successes, out);
-    metadata::at_end(out);
+    metadata::at_end(state, out);
     subscription::at_end(out);
     let mut invalid: HashMap<TopicPartition, Arc<Episode>> = HashMap::default();
     for episode in out.engine().episodes().filter(|episode| episode.is_open()) {

@@ -2,6 +2,7 @@
 
 mod batches;
 mod encoding;
+mod metadata;
 mod order;
 mod partitions;
 mod recordings;
