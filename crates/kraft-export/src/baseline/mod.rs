@@ -131,6 +131,8 @@ pub struct BaselineBuilder {
     /// Each behavior, with the produced records that show it.
     behaviors: HashMap<(Program, Behavior), ShapeCounts>,
     starts: StartTracker,
+    /// The number of times that the state had named topic ids when `starts` last did.
+    topic_merges: u32,
     /// Where each group starts. Timing decides which member shows that, so it is listed for all of them. The number of
     /// group names is bounded.
     group_starts: HashMap<Name, HashSet<ConsumerStart>>,
@@ -155,6 +157,7 @@ impl BaselineBuilder {
     /// Adds the PDU that was dissected last.
     pub fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         let state = analysis.state();
+        self.add_starts_of_named_topics(state);
         let connection = state.connection(pdu.connection);
         let request_id = match dissection.direction {
             Direction::Request => dissection.id,
@@ -207,23 +210,38 @@ impl BaselineBuilder {
 
     /// Adds the starts that a Fetch request shows.
     fn add_starts(&mut self, request: &SentRequest, body: &StructView, state: &State) {
+        // On a connection that is older than the capture, this need not be the first fetch.
+        let connection = request.connection;
+        let may_be_first = !connection.transport.gaps.lacks_start || connection.session.has_sent_api_versions;
         for entry in read_partitions(*body) {
             let Some(partition) = entry.target(&state.names) else {
                 continue;
             };
-            let Some(start) = self.starts.on_fetch(request.sender, partition, entry.offset) else {
-                continue;
-            };
-            // On a connection that is older than the capture, this need not be the first fetch.
-            let connection = request.connection;
-            if connection.transport.gaps.lacks_start && !connection.session.has_sent_api_versions {
-                continue;
+            if let Some(start) = self
+                .starts
+                .on_fetch(request.sender, partition, entry.offset, may_be_first)
+            {
+                self.add_start(request.sender, start, state);
             }
-            if let Some(group) = start.group {
-                self.group_starts.entry(group).or_default().insert(start);
-            } else if self.options.clients.selects(request.sender, state) {
-                self.add(Program::Client(request.sender.id), Behavior::Starts(start));
-            }
+        }
+    }
+
+    /// Adds the starts in the topics whose ids have just got their names.
+    fn add_starts_of_named_topics(&mut self, state: &State) {
+        if self.topic_merges == state.partitions.topic_merges {
+            return;
+        }
+        self.topic_merges = state.partitions.topic_merges;
+        for (client, start) in self.starts.name_topics(&state.names) {
+            self.add_start(client, start, state);
+        }
+    }
+
+    fn add_start(&mut self, client: ClientKey, start: ConsumerStart, state: &State) {
+        if let Some(group) = start.group {
+            self.group_starts.entry(group).or_default().insert(start);
+        } else if self.options.clients.selects(client, state) {
+            self.add(Program::Client(client.id), Behavior::Starts(start));
         }
     }
 

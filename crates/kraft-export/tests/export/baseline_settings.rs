@@ -5,15 +5,18 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, CreateTopicsRequest, FetchRequest, GroupId, InitProducerIdRequest,
-    ListOffsetsRequest, ListOffsetsResponse, RequestHeader, ResponseHeader, TopicName, TransactionalId,
+    ListOffsetsRequest, ListOffsetsResponse, MetadataRequest, MetadataResponse, RequestHeader, ResponseHeader,
+    TopicName, TransactionalId,
 };
 use kafka_protocol::protocol::Request;
 use kraft_capture::Reader;
 use kraft_testing::capture_writer::{CaptureWriter, Connection, End};
 use kraft_testing::files::in_repository;
 use kraft_testing::produce::framed;
+use kraft_testing::scenes::progress::TOPIC_ID;
 
 /// A client with one connection.
 struct App {
@@ -59,6 +62,24 @@ impl App {
             .with_partitions(vec![partition]);
         let header = ResponseHeader::default().with_correlation_id(app.correlation_id);
         let response = framed(&header, &ListOffsetsResponse::default().with_topics(vec![topic]), 4);
+        app.writer.send(&mut app.connection, End::Server, &response);
+        app
+    }
+
+    fn fetch_by_id(self, offset: i64) -> App {
+        let mut request = fetch(offset, 400);
+        request.topics[0].topic = TopicName::default();
+        request.topics[0].topic_id = TOPIC_ID;
+        self.send(13, &request)
+    }
+
+    fn learn_topic_name(self) -> App {
+        let mut app = self.send(12, &MetadataRequest::default());
+        let topic = MetadataResponseTopic::default()
+            .with_name(Some(orders()))
+            .with_topic_id(TOPIC_ID);
+        let header = ResponseHeader::default().with_correlation_id(app.correlation_id);
+        let response = framed(&header, &MetadataResponse::default().with_topics(vec![topic]), 12);
         app.writer.send(&mut app.connection, End::Server, &response);
         app
     }
@@ -126,6 +147,22 @@ fn the_first_fetch_offset_shows_where_a_consumer_starts() {
         let started = informed.send(10, &fetch(offset, 400));
         let caught_up = started.look_up(-1, 20).send(10, &fetch(20, 400));
         assert_eq!(caught_up.lines("starts"), expected);
+    }
+}
+
+#[test]
+fn a_start_does_not_depend_on_when_the_topic_id_gets_its_name() {
+    for (offset, expected) in [
+        (0, "starts at the earliest offset"),
+        (9, "starts at the latest offset"),
+        (5, ""),
+    ] {
+        let informed = || App::new().look_up(-2, 0).look_up(-1, 9);
+        let early = informed().learn_topic_name().fetch_by_id(offset).look_up(-1, 20);
+        let late = informed().fetch_by_id(offset).look_up(-1, 20).learn_topic_name();
+        for app in [early, late] {
+            assert_eq!(app.fetch_by_id(20).lines("starts"), expected);
+        }
     }
 }
 

@@ -76,7 +76,7 @@ pub struct PartitionState {
     /// The commits and fetches from which the names of topic ids may follow.
     pub inferred_topics: InferredTopics,
     /// How often the state of topic ids was merged into that of their names.
-    pub(crate) topic_merges: u32,
+    pub topic_merges: u32,
 }
 
 impl PartitionState {
