@@ -130,7 +130,8 @@ impl Verdict {
     }
 }
 
-/// Removes the entries that are outside of the selection or the scope, and counts them.
+/// Removes the entries that are outside of the selection or the scope, and counts them. Merged entries keep only
+/// their problems in the scope.
 fn select_entries(
     diagnosis: &mut Diagnosis,
     selection: &Selection,
@@ -141,6 +142,9 @@ fn select_entries(
     let all_warnings = diagnosis.warnings.len();
     let is_selected = selection.episode_filter(analysis);
     diagnosis.retain(|problem| is_selected(&problem.episode) && scope.has_problem(problem, analysis.state()));
+    if scope.description().is_some() {
+        diagnosis.narrow_entries(|problem| scope.has_problem(problem, analysis.state()));
+    }
     HiddenEntries {
         problems: all_problems - diagnosis.problems.len(),
         warnings: all_warnings - diagnosis.warnings.len(),

@@ -6,15 +6,18 @@ use std::hash::Hash;
 use foldhash::{HashMap, HashSet};
 use kraft_diagnosis::{ComponentKind, Status};
 use kraft_state::QuorumRole;
+use kraft_state::facts::ProducedRecords;
 
-use super::Report;
 use super::reported_rows::{ClientName, ReportedRow};
+use super::rows::Row;
 use super::tables::brokers::ReportedBroker;
-use super::tables::clients::{LastOutcome, ReportedClient};
+use super::tables::clients::{LastOutcome, ReportedClient, is_node};
 use super::tables::consumers::ReportedConsumer;
+use super::tables::groups::GroupRow;
 use super::tables::members::ReportedMember;
 use super::tables::producers::ReportedProducer;
 use super::tables::quorum::ReportedQuorumNode;
+use super::{CaptureSummary, Report};
 
 /// The number of things of one kind that were last seen working.
 pub(crate) struct WorkingCount {
@@ -23,7 +26,45 @@ pub(crate) struct WorkingCount {
     pub(crate) is_partial: bool,
 }
 
+/// The numbers of clients, groups and records in what a report covers.
+pub(crate) struct Totals {
+    pub(crate) counts: CaptureSummary,
+    /// Whether there may be more, because a table lacks rows.
+    pub(crate) is_partial: bool,
+}
+
 impl Report {
+    /// The totals of the capture, or those of the rows if the report is narrowed.
+    pub(crate) fn totals(&self) -> Totals {
+        let mut counts = self.capture;
+        if self.narrowed_to.is_none() {
+            return Totals {
+                counts,
+                is_partial: false,
+            };
+        }
+
+        let clients = self.rows_of(ReportedClient::SECTION).iter();
+        counts.clients = clients.filter(|client| !is_node(client)).count();
+        counts.groups = self.rows_of(GroupRow::NAME).len();
+        let mut produced = ProducedRecords::default();
+        for producer in self.rows::<ReportedProducer>() {
+            produced.add(producer.records);
+        }
+        counts.records_produced = produced.count();
+        counts.records_consumed = self.rows().map(|consumer: ReportedConsumer| consumer.records).sum();
+        let sections = [
+            ReportedClient::SECTION,
+            GroupRow::NAME,
+            ReportedProducer::SECTION,
+            ReportedConsumer::SECTION,
+        ];
+        Totals {
+            counts,
+            is_partial: sections.iter().any(|section| self.omitted_rows_of(section) > 0),
+        }
+    }
+
     /// The numbers of brokers and of controllers in their tables, each with its noun. A combined node counts as both.
     /// If several processes claim one id, only the ids can be counted.
     pub(crate) fn count_nodes(&self) -> [(usize, &'static str); 2] {
@@ -99,7 +140,7 @@ impl Report {
         for consumer in self.rows::<ReportedConsumer>() {
             // A member that its group has dropped has no row.
             let is_present = members.get(&consumer.client).copied().unwrap_or(!consumer.has_joined);
-            if is_present && (consumer.has_records || consumer.status >= Status::Resolved) {
+            if is_present && (consumer.records > 0 || consumer.status >= Status::Resolved) {
                 clients.insert(consumer.client);
             }
         }

@@ -42,7 +42,7 @@ pub struct Report {
     pub narrowed_to: Option<RedactableText>,
     /// The entries that these names or a display filter leave out. The verdict does not cover them.
     pub hidden: HiddenEntries,
-    /// The extent of the capture.
+    /// The extent of the whole capture, even if the report is narrowed.
     pub capture: CaptureSummary,
     /// The components that are failing at the end of the capture, and damage that it proves. Culprits come first.
     pub problems: Vec<Entry>,

@@ -1,5 +1,5 @@
-//! Narrows a report to some clients, groups or topics. This only selects entries, rows and events of the whole report, so
-//! it cannot change what they say.
+//! Narrows a report to some clients, groups or topics. This only selects problems, rows and events of the whole report, so
+//! it cannot change how they are judged.
 
 use std::io;
 

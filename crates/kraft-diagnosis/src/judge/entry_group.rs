@@ -71,6 +71,21 @@ impl<'a> EntryGroup<'a> {
         entry
     }
 
+    /// Drops the problems that are not wanted, so that the words, times and evidence are those of the others. If only
+    /// related problems are wanted, all members stay, because they are their cause.
+    pub(crate) fn narrow(&mut self, is_wanted: &impl Fn(&JudgedEpisode) -> bool) {
+        self.related.retain(|related| related.all_members().any(is_wanted));
+        for related in &mut self.related {
+            related.narrow(is_wanted);
+        }
+        let wanted = Vec::from_iter(self.members.iter().copied().filter(|member| is_wanted(member)));
+        if !wanted.is_empty() && wanted.len() < self.members.len() {
+            let narrowed = EntryGroup::new(wanted);
+            self.members = narrowed.members;
+            self.periods = narrowed.periods;
+        }
+    }
+
     /// The problem that provides the wording.
     pub fn main(&self) -> &'a JudgedEpisode {
         self.members[0]

@@ -70,6 +70,13 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
+    /// Reduces each entry that merges several problems to those for which `is_wanted` holds. It keeps its section and number.
+    pub fn narrow_entries(&mut self, is_wanted: impl Fn(&JudgedEpisode) -> bool) {
+        for group in self.sections_mut().into_iter().flatten() {
+            group.narrow(&is_wanted);
+        }
+    }
+
     fn sections_mut(&mut self) -> [&mut Vec<EntryGroup<'a>>; 4] {
         [
             &mut self.problems,

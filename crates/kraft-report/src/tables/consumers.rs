@@ -230,8 +230,8 @@ type TopicAccounts<'a> = Vec<(TopicPartition, &'a ReaderAccount)>;
 pub(crate) struct ReportedConsumer<'a> {
     pub(crate) client: ClientName<'a>,
     pub(crate) status: Status,
-    /// Whether it has received any record.
-    pub(crate) has_records: bool,
+    /// The number of records that it has received.
+    pub(crate) records: u64,
     /// Whether it has joined a group, and not left it.
     pub(crate) has_joined: bool,
 }
@@ -243,7 +243,7 @@ impl<'a> ReportedRow<'a> for ReportedConsumer<'a> {
         ReportedConsumer {
             client: ClientName::read(row),
             status: status_of(row),
-            has_records: row.number(RECEIVED) > Some(0),
+            records: row.number(RECEIVED).map_or(0, i64::unsigned_abs),
             has_joined: row.text(MEMBER_OF).is_some(),
         }
     }

@@ -4,7 +4,7 @@ use foldhash::HashMap;
 use kraft_diagnosis::Status;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::util::{Direction, Name, OrderBy};
-use kraft_state::facts::{BatchCodecs, ClientKey, TopicPartition};
+use kraft_state::facts::{BatchCodecs, ClientKey, ProducedRecords, TopicPartition};
 use kraft_state::{ProducerAccount, State};
 
 use super::clients::{write_acks, write_codecs};
@@ -24,7 +24,10 @@ use crate::section::{InOverview, TableSection};
 use crate::selection::TappedPdu;
 
 // The key that is read back from a report.
+const SENT: &str = "sent";
 const ACKNOWLEDGED: &str = "acknowledged";
+const FAILED: &str = "failed";
+const ACKS: &str = "acks";
 
 /// The counters of the requests of a producer that carry one topic.
 #[derive(Clone, Copy, Debug, Default)]
@@ -89,9 +92,9 @@ impl Row for ProducerRow {
         integer("partitions", "Partitions", JsonOnly, |row, _| {
             to_integer(row.partitions?)
         }),
-        observed("sent", "Sent", Main(5), |row: &Self| to_integer(row.sent.records)).sorts_rows(),
+        observed(SENT, "Sent", Main(5), |row: &Self| to_integer(row.sent.records)).sorts_rows(),
         observed(ACKNOWLEDGED, "Acked", IfRoom(5), |row| row.outcomes.acknowledged),
-        observed("failed", "Got error", IfRoom(3), |row: &Self| row.outcomes.failed).rare(),
+        observed(FAILED, "Got error", IfRoom(3), |row: &Self| row.outcomes.failed).rare(),
         integer("bytes", "Bytes", Verbose(1), |row, _| to_integer(row.sent.bytes)),
         integer("records_per_request", "Records/request", Verbose(2), |row, _| {
             row.sent.records_per_message()
@@ -102,7 +105,7 @@ impl Row for ProducerRow {
         integer("batch_size", "Batch size", IfRoom(2), |row, _| {
             to_integer(row.sent.bytes.checked_div(row.producer.batches)?)
         }),
-        text("acks", "Acks", IfRoom(4), |row, _, out| {
+        text(ACKS, "Acks", IfRoom(4), |row, _, out| {
             if let Some(acks) = row.producer.acks {
                 write_acks(acks, out);
             }
@@ -172,16 +175,28 @@ pub(crate) struct ReportedProducer<'a> {
     pub(crate) status: Status,
     /// Whether any of its records was acknowledged.
     pub(crate) has_records: bool,
+    /// The records that were acknowledged or sent with `acks=0`, and those without a result.
+    pub(crate) records: ProducedRecords,
 }
 
 impl<'a> ReportedRow<'a> for ReportedProducer<'a> {
     const SECTION: &'static str = ProducerRow::NAME;
 
     fn read(row: &'a Cells) -> Self {
+        let [sent, acknowledged, failed] = [SENT, ACKNOWLEDGED, FAILED].map(|key| row.number(key).unwrap_or(0));
+        let completed = if row.text(ACKS) == Some("0") {
+            sent
+        } else {
+            acknowledged
+        };
         ReportedProducer {
             client: ClientName::read(row),
             status: status_of(row),
-            has_records: row.number(ACKNOWLEDGED) > Some(0),
+            has_records: acknowledged > 0,
+            records: ProducedRecords {
+                completed: completed.unsigned_abs(),
+                pending: sent.saturating_sub(completed).saturating_sub(failed),
+            },
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::file_frames::describe_frame;
 use crate::headline::Headline;
 use crate::menu::{self, Submenu};
 use crate::overview::{MAX_OVERVIEW_ROWS, OverviewSection};
-use crate::participants::WorkingCount;
+use crate::participants::{Totals, WorkingCount};
 use crate::reported_rows::ReportedRow;
 use crate::tables::clients::ReportedClient;
 use crate::{NotReadReason, Report, Verdict};
@@ -187,14 +187,14 @@ impl Report {
             .flat_map(|list| (0..list.entries.len()).map(move |index| (list, index)))
     }
 
-    /// `67 records produced, 3 consumed`. If the capture lacks packets, parts of them or one direction, those are lower
-    /// bounds.
-    fn record_counts(&self) -> String {
+    /// `67 records produced, 3 consumed`. If the capture lacks packets, parts of them or one direction, or if the totals are
+    /// partial, those are lower bounds.
+    fn record_counts(&self, totals: &Totals) -> String {
         use NotReadReason::{OneDirection, PacketsCut, PacketsMissing};
 
-        let has_gaps = self.has_not_read(&[PacketsMissing, PacketsCut, OneDirection]);
+        let has_gaps = totals.is_partial || self.has_not_read(&[PacketsMissing, PacketsCut, OneDirection]);
         let at_least = if has_gaps { "at least " } else { "" };
-        match (self.capture.records_produced, self.capture.records_consumed) {
+        match (totals.counts.records_produced, totals.counts.records_consumed) {
             (None | Some(0), 0) if has_gaps => "an unknown number of records".to_owned(),
             (None, consumed) => format!("an unknown number of records produced, {at_least}{consumed} consumed"),
             (Some(produced), consumed) => {
@@ -209,7 +209,8 @@ impl Report {
     /// Describes the capture: `Kafka, 2026-12-25 12:04:10 to 12:05:12 UTC: 1 client, 67 records produced, 3 consumed`.
     /// Returns `None` if it has no frames.
     pub(crate) fn capture_line(&self) -> Option<String> {
-        let capture = &self.capture;
+        let totals = self.totals();
+        let capture = &totals.counts;
         let start = TimeFormat { has_date: true }.seconds(capture.start?);
         let end = self.time_format().seconds(capture.end?);
         let subject = if self.verdict == Verdict::NoKafka {
@@ -228,7 +229,12 @@ impl Report {
         } else {
             let participants = join_counts(&[(capture.clients, "client"), (capture.groups, "group")], ", ");
             let comma = if participants.is_empty() { "" } else { ", " };
-            format!("{participants}{comma}{}", self.record_counts())
+            let at_least = if totals.is_partial && !participants.is_empty() {
+                "at least "
+            } else {
+                ""
+            };
+            format!("{at_least}{participants}{comma}{}", self.record_counts(&totals))
         };
         Some(format!("{subject}, {start} to {end} UTC: {counts}"))
     }

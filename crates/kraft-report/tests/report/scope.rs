@@ -14,10 +14,14 @@ fn of_client(capture: &[u8], client: &str) -> std::io::Result<Report> {
     Reader::new().stream("The capture", capture).narrowed_report(&narrowing)
 }
 
-fn entries(report: &Report) -> impl Iterator<Item = &Entry> {
-    [&report.problems, &report.warnings, &report.resolved, &report.notes]
-        .into_iter()
-        .flatten()
+/// Whether an entry has nothing that the `whole` one lacks: no other party, time, occurrence or consequence.
+fn is_part_of(entry: &Entry, whole: &Entry) -> bool {
+    let has_whole = |related: &Entry| whole.related.iter().any(|other| is_part_of(related, other));
+    entry.who.iter().all(|who| whole.who.contains(who))
+        && whole.first_time <= entry.first_time
+        && entry.last_time <= whole.last_time
+        && entry.count.zip(whole.count).is_none_or(|(own, all)| own <= all)
+        && entry.related.iter().all(has_whole)
 }
 
 fn column(rows: &[Cells], key: &str) -> Vec<String> {
@@ -53,7 +57,7 @@ fn narrowings(report: &Report) -> Vec<(Narrowing, &'static str, &Cells)> {
 }
 
 #[test]
-fn narrowing_changes_no_entry_row_or_event_and_keeps_the_problems_of_what_it_names() {
+fn narrowing_adds_nothing_and_keeps_the_problems_of_what_it_names() {
     in_parallel(
         &sample([all_captures(), regression_captures()].concat(), 0),
         |capture| {
@@ -67,8 +71,11 @@ fn narrowing_changes_no_entry_row_or_event_and_keeps_the_problems_of_what_it_nam
                 assert_eq!(narrowed.capture, whole.capture, "{context}");
                 assert_eq!(narrowed.problems.len() + narrowed.hidden.problems, whole.problems.len());
                 assert!(row["status"] != "problem" || !narrowed.problems.is_empty(), "{context}");
-                for entry in entries(&narrowed) {
-                    assert!(entries(&whole).any(|other| other == entry), "{context}: {entry}");
+                for (list, of_whole) in narrowed.lists().iter().zip(whole.lists()) {
+                    for entry in list.entries {
+                        let same = of_whole.entries.iter().find(|other| other.number == entry.number);
+                        assert!(same.is_some_and(|same| is_part_of(entry, same)), "{context}: {entry}");
+                    }
                 }
                 for (name, rows) in &narrowed.tables {
                     assert!(rows.iter().all(|row| whole.tables[name].contains(row)), "{context}");
@@ -98,6 +105,41 @@ fn a_narrowed_report_keeps_the_numbers_of_its_problems_and_says_what_it_hides() 
             "1 problem.\nNarrowed to client {client}, which hides 1 problem.\n"
         )));
         assert!(text.contains(&format!("\nProblem {number}, ")), "{text}");
+    }
+}
+
+#[test]
+fn a_merged_entry_has_the_words_and_the_evidence_of_the_named_client() {
+    let capture = producers(&[
+        ("web", TOPIC_AUTHORIZATION_FAILED),
+        ("shop", TOPIC_AUTHORIZATION_FAILED),
+    ]);
+    let whole = report_from(&capture[..]).expect("it is a capture");
+    assert!(
+        matches!(&whole.problems[..], [merged] if merged.count == Some(40)),
+        "{whole}"
+    );
+    for (client, other) in [("web", "shop"), ("shop", "web")] {
+        let narrowed = of_client(&capture, client).expect("the client exists");
+        let [entry] = &narrowed.problems[..] else {
+            panic!("{narrowed}")
+        };
+        assert_eq!((entry.number, entry.count), (Some(1), Some(20)), "{narrowed}");
+        assert!(
+            entry.headline().contains(client) && !entry.proof.is_empty(),
+            "{narrowed}"
+        );
+        assert!(!format!("{entry:?}").contains(other), "{entry:?}");
+    }
+}
+
+#[test]
+fn the_text_has_the_totals_of_the_named_client() {
+    let capture = producers(&[("web", TOPIC_AUTHORIZATION_FAILED), ("shop", 0), ("mail", 0)]);
+    for (client, produced) in [("web", 0), ("shop", 20)] {
+        let text = of_client(&capture, client).expect("the client exists").to_string();
+        let totals = format!(" UTC: 1 client, {produced} records produced, 0 consumed\n");
+        assert!(text.contains(&totals), "{text}");
     }
 }
 

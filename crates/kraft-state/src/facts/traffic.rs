@@ -37,7 +37,7 @@ pub struct ProducedRecords {
     /// The records that were acknowledged, or sent with `acks=0`.
     pub completed: u64,
     /// The records without a result. A request adds to them, and its response subtracts from them.
-    pending: i64,
+    pub pending: i64,
 }
 
 impl ProducedRecords {
