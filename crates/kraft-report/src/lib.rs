@@ -17,6 +17,7 @@ mod evidence;
 mod excerpt;
 mod file_frames;
 pub mod filter;
+mod forwarded;
 mod frame_locator;
 mod headline;
 mod html;

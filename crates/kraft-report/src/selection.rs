@@ -102,6 +102,18 @@ impl TappedPdu {
         self.api.map(|(key, _)| key)
     }
 
+    /// The sender and the API key of the request, or of the one inside it if this is a response to an Envelope.
+    pub(crate) fn original_request(&self) -> Option<(ClientKey, i16)> {
+        let Some(header) = self.forwarded else {
+            return Some((self.client, self.api_key()?));
+        };
+        let client = ClientKey {
+            host: header.client_host,
+            id: header.client_id,
+        };
+        Some((client, header.api.0))
+    }
+
     /// The latency of the request that this response completes, excluding its long poll and its time queued behind one.
     /// Returns `None` for other PDUs.
     pub(crate) fn latency(&self) -> Option<TimeDelta> {

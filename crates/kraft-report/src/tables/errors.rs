@@ -16,6 +16,7 @@ use super::counters::Period;
 use super::table::Table;
 use crate::cell::{Cell, Cells, ColumnType};
 use crate::columns::{client, client_address, data, integer, named, report_section, status, text, timestamp, word};
+use crate::forwarded::{EnvelopeHop, ForwardedErrors};
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
@@ -33,7 +34,7 @@ const RESPONSES: &str = "responses";
 struct ErrorRowKey {
     /// For a forwarded request: the original sender.
     client: ClientKey,
-    /// The broker that has forwarded the request in an Envelope.
+    /// For responses in an Envelope: the broker that has forwarded the request.
     forwarded_by: Option<ClientKey>,
     server: Endpoint,
     api: i16,
@@ -45,21 +46,15 @@ struct ErrorRowKey {
 impl ErrorRowKey {
     /// The key for an error in a response. Returns `None` if the API is unknown.
     fn new(response: &TappedPdu, error: &CountedError) -> Option<ErrorRowKey> {
-        let mut key = ErrorRowKey {
-            client: response.client,
-            forwarded_by: None,
+        let (client, api) = response.original_request()?;
+        Some(ErrorRowKey {
+            client,
+            forwarded_by: response.forwarded.and(Some(response.client)),
             server: response.server,
-            api: response.api_key()?,
+            api,
             code: error.code,
             resource: error.resource,
-        };
-        if let Some(header) = response.forwarded {
-            key.forwarded_by = Some(response.client);
-            key.client.id = header.client_id;
-            key.client.host = header.client_host;
-            (key.api, _) = header.api;
-        }
-        Some(key)
+        })
     }
 }
 
@@ -69,6 +64,8 @@ struct ErrorRow {
     key: ErrorRowKey,
     /// The client, if it is a broker or a controller that sends its own request.
     node: Option<NodeId>,
+    /// The broker that has forwarded any of the requests.
+    forwarded_by: Option<ClientKey>,
     /// The partition index, if it is always the same one.
     partition: Option<i32>,
     /// The error message in the last response that had one.
@@ -108,7 +105,7 @@ impl Row for ErrorRow {
         named("server", "Server", Verbose(3), |row, _| Some(row.key.server.into())),
         client_address(JsonOnly),
         named("forwarded_by", "Forwarded by", IfRoom(2), |row, _| {
-            Some(row.key.forwarded_by?.into())
+            Some(row.forwarded_by?.into())
         }),
         named("message", "Message", IfRoom(5), |row: &Self, _| {
             Some(row.message?.into())
@@ -152,6 +149,7 @@ impl ErrorRow {
     /// Adds a later response, or a row that began later under another name of the topic.
     fn merge(&mut self, later: &ErrorRow) {
         self.partition = self.partition.filter(|partition| Some(*partition) == later.partition);
+        self.forwarded_by = later.forwarded_by.or(self.forwarded_by);
         self.message = later.message.or(self.message);
         self.responses += later.responses;
         self.period = later.period.including(Some(self.period));
@@ -178,6 +176,23 @@ impl ErrorRow {
 #[derive(Debug, Default)]
 pub(crate) struct ErrorTable {
     errors: CountedRows<ErrorRowKey, ErrorRow>,
+    forwarded: ForwardedErrors,
+}
+
+impl ErrorTable {
+    /// Takes back the count of an error in an Envelope, which is now counted under `key` as the broker's response.
+    fn uncount_envelope(&mut self, key: ErrorRowKey, hop: EnvelopeHop) {
+        let key = ErrorRowKey {
+            forwarded_by: Some(hop.broker),
+            server: hop.controller,
+            ..key
+        };
+        let Some(row) = self.errors.get_mut(&key) else { return };
+        row.responses -= 1;
+        if row.responses == 0 {
+            self.errors.remove(&key);
+        }
+    }
 }
 
 impl Table for ErrorTable {
@@ -187,12 +202,17 @@ impl Table for ErrorTable {
 
     fn add_pdu(&mut self, pdu: &TappedPdu, state: &State) {
         let now = pdu.frame_ref.time;
+        let envelope = self.forwarded.add_pdu(pdu);
         for error in &pdu.traffic.errors {
             let Some(key) = ErrorRowKey::new(pdu, error) else {
                 return;
             };
+            if let Some(hop) = envelope {
+                self.uncount_envelope(key, hop);
+            }
             let response = ErrorRow {
                 key,
+                forwarded_by: key.forwarded_by.or(envelope.map(|hop| hop.broker)),
                 node: if pdu.forwarded.is_none() {
                     pdu.node_id(state)
                 } else {

@@ -12,7 +12,7 @@ use kraft_protocol::util::Endpoint;
 use kraft_state::State;
 
 use super::counters::Period;
-use crate::columns::{integer, named, report_section, status, text, timestamp, word};
+use crate::columns::{flag, integer, named, report_section, status, text, timestamp, word};
 use crate::menu::Submenu;
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
@@ -47,6 +47,11 @@ impl Row for FailureRow {
             to_integer(row.attempts)
         })
         .sorts_rows(),
+        flag("recovered", "Recovered", Main(5), |row| match row.state {
+            EntryState::Ongoing => Some(false),
+            EntryState::LastSeen => None,
+            EntryState::Ended => Some(true),
+        }),
         text("filter", "Filter", JsonOnly, |row, state, out| {
             write_server_filter(row.server, state, out);
         }),

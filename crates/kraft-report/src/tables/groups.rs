@@ -60,7 +60,7 @@ impl Row for GroupRow {
         integer("generation", "Generation", Verbose(1), |row, state| {
             state.groups.rebalances.generation(row.group)
         }),
-        integer("members", "Members seen", IfRoom(3), |row, state| {
+        integer("members", "Members seen at end", IfRoom(3), |row, state| {
             to_integer(row.membership(state)?.members)
         }),
         data("clients", "Clients", JsonOnly, PLAIN_LIST, GroupRow::clients),

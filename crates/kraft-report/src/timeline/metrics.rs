@@ -10,6 +10,7 @@ use kraft_state::{LagValue, State};
 
 use super::data::{GroupLag, Interval};
 use crate::entry::{MAX_ENTRIES_SHOWN, text_of};
+use crate::forwarded::ForwardedErrors;
 use crate::row_entries::entry_name;
 use crate::selection::{Selection, TappedPdu};
 use crate::tables::counters::Durations;
@@ -43,6 +44,7 @@ pub(super) struct MetricsBuilder {
     /// The record counts of the selection after the previous PDU.
     previous_produced: ProducedRecords,
     previous_consumed: u64,
+    forwarded: ForwardedErrors,
 }
 
 impl MetricsBuilder {
@@ -56,7 +58,8 @@ impl MetricsBuilder {
         self.previous_produced = selection.records_produced;
         self.previous_consumed = selection.records_consumed;
 
-        if pdu.traffic.error.is_some() {
+        let is_second_hop = self.forwarded.add_pdu(pdu).is_some();
+        if pdu.traffic.error.is_some() && !is_second_hop {
             totals.errors = 1;
         }
         if !pdu.is_replication()

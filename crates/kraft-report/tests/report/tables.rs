@@ -1,5 +1,7 @@
 //! Tests the contents of the tables on synthetic scenarios. The golden files cover the tables of the recordings.
 
+use std::time::Duration;
+
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::offset_fetch_response::{OffsetFetchResponsePartition, OffsetFetchResponseTopic};
@@ -15,7 +17,9 @@ use kraft_protocol::util::PduId;
 use kraft_report::{REPORT_TAP, Tap};
 use kraft_state::Change;
 use kraft_testing::batches::{METADATA_TOPIC, batch, fetch_response, record, register};
+use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::consumer::{Consumer, orders};
+use kraft_testing::produce;
 use kraft_testing::reports::{cells, first_cell, problem_rules, report, rows, timeline, verbose};
 use kraft_testing::scenario::{HOST_1, HOST_2, Scenario};
 use kraft_testing::scenes::group::consume_with_lag;
@@ -499,7 +503,7 @@ fn a_group_has_its_members_but_no_lag_without_a_commit() {
     let columns = [
         "Group",
         "State",
-        "Members seen",
+        "Members seen at end",
         "Clients",
         "Rebalances",
         "Lag",
@@ -578,4 +582,43 @@ fn topics_and_clients_count_produced_and_consumed_records() {
     let clients = rows(&scenario, "clients", |_| true);
     let expected = ["shop | ::1 | 2 | ", "worker-2 | ::2 | 1 | 1"];
     assert_eq!(cells(&clients, &["Client", "Address", "Requests", "Errors"]), expected);
+}
+
+#[test]
+fn a_forwarded_error_counts_once() {
+    let file = kraft_testing::files::in_repository("captures/faults/clients-rejected-changes.pcap");
+    let report = kraft_capture::report(file).expect("it is a capture");
+    let mut errors = report.tables["errors"].clone();
+    errors.retain(|row| row["client"] == "adminclient-5");
+    let [error] = &errors[..] else { panic!("{errors:?}") };
+    let keys = ["responses", "server", "forwarded_by"];
+    assert_eq!(keys.map(|key| error[key].to_string()), ["1", "127.0.0.1:19092", "1"]);
+    let in_charts: u64 = report.timeline.intervals.iter().map(|interval| interval.errors).sum();
+    let responses = report.tables["errors"].iter().map(|row| row["responses"].to_string());
+    let in_table: u64 = responses.filter_map(|count| count.parse::<u64>().ok()).sum();
+    assert_eq!(in_charts, in_table);
+}
+
+#[test]
+fn failed_connections_say_whether_they_have_recovered() {
+    let recovered = |is_accepted: bool| {
+        let mut writer = CaptureWriter::new();
+        writer.syn_between([10, 1], 40_000, 9092);
+        writer.pause(Duration::from_secs(1));
+        if is_accepted {
+            let mut connection = writer.open_between([10, 1], 40_000, 9092);
+            writer.send(&mut connection, End::Client, &produce::request(9, 1, "shop", 10));
+            writer.send(&mut connection, End::Server, &produce::result(9, 1, 0, 0));
+        } else {
+            writer.syn_between([10, 1], 40_000, 9092);
+        }
+        let report = kraft_capture::report_from(&writer.finish()[..]).expect("it is a capture");
+        Vec::from_iter(
+            report.tables["failed_connections"]
+                .iter()
+                .map(|row| row["recovered"].to_string()),
+        )
+    };
+    assert_eq!(recovered(true), ["yes"]);
+    assert_eq!(recovered(false), ["no"]);
 }

@@ -319,7 +319,14 @@ fn the_tables_have_a_group_that_only_an_exporter_shows() {
         committed: 10 * round,
         ..Scrape::stuck(round)
     });
-    let columns = ["Group", "State", "Members seen", "Lag", "Lag known in", "Partitions"];
+    let columns = [
+        "Group",
+        "State",
+        "Members seen at end",
+        "Lag",
+        "Lag known in",
+        "Partitions",
+    ];
     assert_eq!(
         columns.map(|column| first_cell(&scenario, "groups", column)),
         ["billing", "stable", "2", "20", "1", "1"]
