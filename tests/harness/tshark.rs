@@ -305,22 +305,11 @@ pub(crate) fn stdout_and_stderr(output: Output, command_line: &[&str]) -> (Strin
     (text(output.stdout), stderr)
 }
 
-/// The bytes of the plugin that cargo has built last.
+/// The bytes of the plugin that cargo has built next to the test program.
 pub(crate) fn plugin() -> Vec<u8> {
     let program = env::current_exe().expect("the test program has a path");
-    // Cargo builds each target of a package in its own folder, `build/PACKAGE/HASH/out`.
-    let package = program
-        .ancestors()
-        .nth(3)
-        .expect("the test program is in a build folder");
-    let builds = fs::read_dir(package).expect("the build folder can be read");
-    let mut libraries = Vec::from_iter(builds.flatten().map(|build| build.path().join("out/libkraft.so")));
-    libraries.sort_by_cached_key(|path| fs::metadata(path).and_then(|file| file.modified()).ok());
-    // A build without the feature `plugin` leaves a library, too.
-    let entry_point = b"plugin_register";
-    let mut newest_first = libraries.iter().rev().filter_map(|path| fs::read(path).ok());
-    let plugin = newest_first.find(|library| library.windows(entry_point.len()).any(|bytes| bytes == entry_point));
-    plugin.unwrap_or_else(|| panic!("{} has no libkraft.so with the plugin", package.display()))
+    let path = program.with_file_name("libkraft.so");
+    fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
 /// Creates a new world-readable home folder for this test program. Also removes those of programs that have exited.

@@ -84,11 +84,9 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
     }
     let mut list = NotReadList::of_traffic(analysis.state());
     list.entries.extend(resets);
-    let coverage = &analysis.state().capture.coverage;
-    list.entries
-        .extend(describe_oversized_messages(coverage.oversized_messages));
-    list.entries
-        .extend(describe_unverified_messages(coverage.unverified_messages));
+    list.entries.extend(describe_oversized_messages(
+        analysis.state().capture.coverage.oversized_messages,
+    ));
     list.add_missing_tcp();
     list.add_clock_faults();
     list.add_mixed_names();
@@ -215,19 +213,6 @@ pub fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -> Optio
              docs/reference/limits.md",
             limits::SHOWN_RECORD_BYTES >> 20
         ),
-    )?;
-    entry.reason = NotReadReason::Limit;
-    Some(entry)
-}
-
-/// The entry for a number of messages whose records are too large to verify, and the frame of the first one.
-fn describe_unverified_messages(count_and_frame: Option<(u64, u32)>) -> Option<NotRead> {
-    let mut entry = describe_undecoded(
-        count_and_frame,
-        MESSAGES,
-        "exceeded the limits of decompression, so some batches were only verified by their checksums",
-        "If that is enough, as for the padding of a load test, add --no-verify (in tshark: -o kraft.verify:FALSE). \
-         kraftshark records reads larger batches. For the limits, see docs/reference/limits.md",
     )?;
     entry.reason = NotReadReason::Limit;
     Some(entry)

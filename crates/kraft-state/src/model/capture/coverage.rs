@@ -25,8 +25,6 @@ pub struct Coverage {
     pub reassembly: Reassembly,
     /// The number of messages of which the analysis lacks a part because of a limit, and the frame of the first one.
     pub oversized_messages: Option<(u64, u32)>,
-    /// The number of other messages with records that a limit has kept from being verified, and the frame of the first one.
-    pub unverified_messages: Option<(u64, u32)>,
 
     /// The number of segments that were captured after their acknowledgment, and the frame of the first one.
     pub late_segments: Option<(u64, u32)>,

@@ -16,11 +16,8 @@ impl DecodedPdu<'_> {
     /// Records how much of a checked PDU was read. `is_doubtful` says that it is invalid, perhaps only because earlier bytes
     /// are missing.
     pub fn record_coverage(&self, is_doubtful: bool, has_unchecked_records: bool, state: &mut State) {
-        let coverage = &mut state.capture.coverage;
-        if self.exceeds_limits() {
-            count_with_example(&mut coverage.oversized_messages, self.pdu.frame.frame);
-        } else if has_unchecked_records {
-            count_with_example(&mut coverage.unverified_messages, self.pdu.frame.frame);
+        if has_unchecked_records || self.exceeds_limits() {
+            count_with_example(&mut state.capture.coverage.oversized_messages, self.pdu.frame.frame);
         }
         settle(self, is_doubtful, state);
     }

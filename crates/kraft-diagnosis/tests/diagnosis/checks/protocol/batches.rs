@@ -97,19 +97,24 @@ fn the_last_batch_of_a_large_response_of_logs_is_checked() {
         .collect();
     records.extend(log_batch(at(BATCHES), COUNT, COUNT + 1));
 
-    let report = report_of_fetch(1, &records, |reader| reader);
-    assert!(has_invalid_batch(&report) && report.not_read.is_empty(), "{report}");
+    for configure in [|reader| reader, Reader::verify] as [fn(Reader<'static>) -> Reader<'static>; 2] {
+        let report = report_of_fetch(1, &records, configure);
+        assert!(has_invalid_batch(&report) && report.not_read.is_empty(), "{report}");
+    }
 }
 
 #[test]
-fn partitions_share_one_budget_whose_end_makes_the_report_incomplete() {
+fn partitions_share_one_budget_whose_end_only_verify_reports() {
     let compressed = Framing::Zstd.compress(&record(0, &vec![0; 1_000_000]));
     let bomb = batch_with_payload(1_000_000, 4, 1, &compressed);
-    let report = report_of_fetch(100, &bomb, |reader| reader);
-    let reasons = Vec::from_iter(report.not_read.iter().map(|entry| (entry.reason, entry.count)));
-    assert_eq!(reasons, [(NotReadReason::Limit, 1)], "{report}");
-    assert!(report.not_read[0].remedy.contains("--no-verify"), "{report}");
-    assert!(report_of_fetch(100, &bomb, Reader::no_verify).not_read.is_empty());
+    let verified = report_of_fetch(100, &bomb, |reader| reader.verify());
+    let reasons: Vec<_> = verified
+        .not_read
+        .iter()
+        .map(|entry| (entry.reason, entry.count))
+        .collect();
+    assert_eq!(reasons, [(NotReadReason::Limit, 1)], "{verified}");
+    assert!(report_of_fetch(100, &bomb, |reader| reader).not_read.is_empty());
 }
 
 #[test]
