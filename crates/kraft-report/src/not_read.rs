@@ -405,7 +405,7 @@ impl NotReadList<'_> {
             "The capture has only one direction of {some}, so little can be judged",
             some = self.share_of_connections(count)
         );
-        let remedy = "Capture on all interfaces, with a filter without src or dst: tcpdump -i any -w kraft.pcap tcp";
+        let remedy = "Capture on all interfaces, with a filter without src or dst: tcpdump -i any -w kafka.pcap tcp";
         self.push(NotReadReason::OneDirection, count, text, remedy);
     }
 
@@ -427,7 +427,7 @@ impl NotReadList<'_> {
             "Packets are missing from the capture in {places}. The receiver acknowledged them, so they were dropped by the capture, not by the network",
             places
         );
-        let remedy = "Capture with a larger buffer and a narrower filter: tcpdump -B 262144 -w kraft.pcap port 9092. \
+        let remedy = "Capture with a larger buffer and a narrower filter: tcpdump -B 262144 -w kafka.pcap port 9092. \
                       If it has several files, is one missing?";
         self.push(NotReadReason::PacketsMissing, count, text, remedy);
     }
