@@ -171,7 +171,7 @@ impl BatchDecoder<'_, '_> {
             let result = match format {
                 BatchFormat::Legacy => decoder.decode_legacy_message(is_cut),
                 BatchFormat::V2 => decoder.decode_v2_batch(is_cut),
-                BatchFormat::Unknown => decoder.decode_unknown_batch(),
+                BatchFormat::Unknown => decoder.decode_unknown_batch(index),
             };
             if is_cut {
                 let fault = decoder.cut_fault(index, declared, remaining);
@@ -247,7 +247,19 @@ impl BatchDecoder<'_, '_> {
     }
 
     /// Decodes the fields up to the magic of a batch in an unknown format.
-    fn decode_unknown_batch(&mut self) -> Result<(), StopReason> {
+    fn decode_unknown_batch(&mut self, index: u32) -> Result<(), StopReason> {
+        // After a wrong length, these bytes are from the middle of a record, which may hold a password.
+        if self.is_metadata_log
+            && index > 0
+            && let Some(&magic) = self.reader.rest().get(MAGIC_AT)
+        {
+            let at = self.reader.pos() + MAGIC_AT as u32;
+            self.tape
+                .add_fault(fields::MAGIC, at, 1, Fault::UnknownMagic { magic: magic as i8 });
+            self.add_rest(fields::REST);
+            return Ok(());
+        }
+
         self.decode_int(fields::BASE_OFFSET, i64::from_be_bytes)?;
         self.decode_int(fields::BATCH_LENGTH, i32::from_be_bytes)?;
         self.decode_int(fields::LEADER_EPOCH, i32::from_be_bytes)?;
