@@ -30,9 +30,12 @@ impl<'p> Painter<'p> {
     /// Adds the findings that are attached to no item: those about the whole PDU or about bytes without an item of their
     /// own, and all if the tree is not visible. So each finding is added once, whatever is needed of the tree.
     pub(super) fn add_remaining_findings(&mut self) {
-        for (index, finding) in self.findings.iter().enumerate() {
-            if !self.attached_findings.contains(&index) {
-                self.add_finding(finding, self.root);
+        // `-e` prints them in the order of the visible tree, where those about the whole PDU come last.
+        for is_about_pdu in [false, true] {
+            for (index, finding) in self.findings.iter().enumerate() {
+                if (finding.range == ByteRange::WHOLE_PDU) == is_about_pdu && !self.attached_findings.contains(&index) {
+                    self.add_finding(finding, self.root);
+                }
             }
         }
     }
