@@ -58,7 +58,7 @@ complete -c kraftshark -n "not __fish_seen_subcommand_from report records messag
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s q -l quiet -d 'Print the default report without its tables and its timeline'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview. With --table: more columns'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l verify -d 'Decompress and check the records of every batch (default)'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l verify -d 'Call the analysis incomplete if a batch is too large to check its records'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l follow -d 'Print each problem when it begins and when it ends; Ctrl+C prints the report'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -105,7 +105,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l html -d
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s q -l quiet -d 'Print the default report without its tables and its timeline'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview. With --table: more columns'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l verify -d 'Decompress and check the records of every batch (default)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l verify -d 'Call the analysis incomplete if a batch is too large to check its records'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l follow -d 'Print each problem when it begins and when it ends; Ctrl+C prints the report'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -166,7 +166,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keys -
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keep-payloads -d 'Copy the packets as they are: with everybody\'s records and passwords, and with the TLS secrets'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keep-names -d 'Keep all addresses, and the names of hosts, topics, groups, clients, headers and authenticated users'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l verify -d 'Decompress and check the records of every batch (default)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l verify -d 'Call the analysis incomplete if a batch is too large to check its records'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l java-agent -d 'The agent that logs the TLS keys of a Java program' -r -F
@@ -201,7 +201,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l html -
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s q -l quiet -d 'Print the default report without its tables and its timeline'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview. With --table: more columns'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l verify -d 'Decompress and check the records of every batch (default)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l verify -d 'Call the analysis incomplete if a batch is too large to check its records'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l api -d 'The API of a response whose request is not in the input: a name such as Metadata, or an API key' -r
