@@ -7,7 +7,7 @@ use kraft_protocol::schema::messages::{
 use kraft_protocol::util::{Name, NameKind, PduRef};
 use kraft_state::facts::{GroupResponse, PendingGroupRequest};
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, STALE};
-use kraft_state::{Client, Connection, FetchHistory, GroupMember, State};
+use kraft_state::{Client, Connection, FetchHistory, GroupMember, MemberFetches, State};
 
 use super::leaving::is_settled;
 use crate::checks::context::Context;
@@ -173,18 +173,7 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
         Some((count, _)) => count > 0,
         None => member.last_advance.is_some() || (client.group().is_some() && client.fetches.is_some()),
     };
-    let mut connections = state.connections_of(member.client).filter(|it| fetches.includes(it));
-    let may_be_fetching = connections.any(|connection| {
-        let is_fetch = |request: &Exchange<_>| request.api.0 == FETCH_REQUEST.key;
-        let has_open_fetch = connection.exchanges.next_expected().is_some_and(is_fetch);
-        !connection.is_closed() && (has_open_fetch || connection.transport.gaps.may_hide_response())
-    });
-    // A client may give up each request before its response.
-    let has_asked = state
-        .activity_of(client)
-        .filter(|(connection, _)| fetches.includes(connection))
-        .any(|(_, work)| work.api.0 == FETCH_REQUEST.key && work.last_request_at - since.time >= STALE);
-    if !has_partitions || may_be_fetching || has_asked || state.awaited_by(member.client, state.now - STALE).is_some() {
+    if !has_partitions || may_be_waiting(member, client, &fetches, since, state) {
         return None;
     }
 
@@ -198,20 +187,6 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     if !is_visible && coordinator.is_none_or(|server| state.endpoints.cluster_view(server).has_traffic) {
         return None;
     }
-    let which = match member.partitions.as_deref() {
-        Some(&[target, ..]) if fetches.is_separate() => Some(say!(
-            ". Of the consumers with this client id, it is the one with {target}",
-            target
-        )),
-        _ => None,
-    };
-    let text = say!(
-        "{who} sends heartbeats to group {group}, but the capture has no Fetch from it {long}{which}",
-        which,
-        who = consumer(member.client),
-        group,
-        long = Extent::HowLong
-    );
     let remedy = "Check the consumer log, and take a thread dump";
     let failure = Failure::new(&MEMBER_IDLE, member.last_request)
         .shown_by(since, "Last fetch, commit or assignment of the consumer")
@@ -219,7 +194,7 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
             member.last_request,
             "The consumer is still a member, but has not fetched since",
         )
-        .saying(text, remedy)
+        .saying(describe_idle(group, member, &fetches), remedy)
         .since(since)
         .of_client(member.client)
         .lasting(Persistence::Final)
@@ -230,6 +205,45 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
             Circumstance::Inconclusive,
         );
     Some(failure)
+}
+
+fn describe_idle(group: Name, member: &GroupMember, fetches: &MemberFetches) -> Sentence {
+    let which = match member.partitions.as_deref() {
+        Some(&[target, ..]) if fetches.is_separate() => Some(say!(
+            ". Of the consumers with this client id, it is the one with {target}",
+            target
+        )),
+        _ => None,
+    };
+    say!(
+        "{who} sends heartbeats to group {group}, but the capture has no Fetch from it {long}{which}",
+        which,
+        who = consumer(member.client),
+        group,
+        long = Extent::HowLong
+    )
+}
+
+/// Whether a member may be waiting for a broker, instead of not asking. `since` is its last sign of work.
+fn may_be_waiting(
+    member: &GroupMember,
+    client: &Client,
+    fetches: &MemberFetches,
+    since: PduRef,
+    state: &State,
+) -> bool {
+    let mut connections = state.connections_of(member.client).filter(|it| fetches.includes(it));
+    let may_be_fetching = connections.any(|connection| {
+        let is_fetch = |request: &Exchange<_>| request.api.0 == FETCH_REQUEST.key;
+        let has_open_fetch = connection.exchanges.next_expected().is_some_and(is_fetch);
+        !connection.is_closed() && (has_open_fetch || connection.transport.gaps.may_hide_response())
+    });
+    // A client may give up each request before its response.
+    let has_asked = state
+        .activity_of(client)
+        .filter(|(connection, _)| fetches.includes(connection))
+        .any(|(_, work)| work.api.0 == FETCH_REQUEST.key && work.last_request_at - since.time >= STALE);
+    may_be_fetching || has_asked || state.awaited_by(member.client, state.now - STALE).is_some()
 }
 
 /// Whether a member was served on a connection since its assignment, and has kept that connection open.
