@@ -41,6 +41,8 @@ enum Fetching {
     Uncommitted(ClientKey),
     /// The owner gets the records, and the group may just commit rarely.
     Advancing(ClientKey),
+    /// The last fetch of the owner got an error, or was sent to a follower.
+    TurnedAway(ClientKey),
     /// The owner is unknown, or may fetch outside the capture.
     Unknown,
 }
@@ -63,6 +65,10 @@ impl Fetching {
             Fetching::Advancing(client) => (
                 say!("{client} fetches them, and may just commit rarely", client),
                 "Compare this with the application's commit interval",
+            ),
+            Fetching::TurnedAway(client) => (
+                say!("the last fetch of {client} failed or was redirected", client),
+                "Check the consumer log, or capture on the consumer's host",
             ),
             Fetching::Unknown => (
                 say!("the capture does not show whether they are fetched"),
@@ -149,7 +155,7 @@ impl<'a> StandstillFinder<'a> {
         let failure = match fetching {
             Fetching::Stopped(client) | Fetching::Uncommitted(client) => failure.of_client(client),
             Fetching::Advancing(client) => failure.of_client(client).given(Circumstance::MakesProgress),
-            Fetching::Unknown => failure.given(Circumstance::PartialView),
+            Fetching::TurnedAway(_) | Fetching::Unknown => failure.given(Circumstance::PartialView),
         };
         Some((committed.offset, failure))
     }
@@ -268,8 +274,9 @@ impl<'a> StandstillFinder<'a> {
             .reader_accounts
             .get(&(ReaderId::Consumer(owner), target));
         let cursor = account.and_then(|account| account.cursor);
-        let is_turned_away = cursor.is_some_and(|cursor| cursor.is_turned_away());
-        if is_visible && !may_use_id && !is_turned_away {
+        if cursor.is_some_and(|cursor| cursor.is_turned_away()) {
+            Some(Fetching::TurnedAway(owner))
+        } else if is_visible && !may_use_id {
             Some(Fetching::Stopped(owner))
         } else {
             Some(Fetching::Unknown)

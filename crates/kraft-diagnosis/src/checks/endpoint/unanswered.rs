@@ -4,7 +4,7 @@ use kraft_net::{Exchange, Framer, LOSS_TIMEOUT};
 use kraft_protocol::util::{Endpoint, FindingId, FrameRef, PduRef, TimeDelta};
 use kraft_state::facts::{ClientKey, RequestInfo};
 use kraft_state::thresholds::{
-    CONNECT_TIMEOUT, HANG, LATE_RESPONSE, MIN_SUSTAINED_TIME, REPEATED, RESPONSE_TIMEOUT, STALE,
+    CONNECT_TIMEOUT, HANG, LATE_RESPONSE, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, REPEATED, RESPONSE_TIMEOUT, STALE,
 };
 use kraft_state::{Awaited, Connection, Occurrences, PendingRequest, SaslTurn, State, is_fetch_api, is_workload_api};
 
@@ -468,7 +468,13 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Finalizer)
     } else {
         why_late(request)
     };
-    let is_doubtful = overdue < RESPONSE_TIMEOUT || state.may_lack_end_after(sent.frame_ref());
+    // A long poll has named its own deadline. Other requests may wait for replicas until they time out.
+    let patience = if allowed > TimeDelta::ZERO {
+        MIN_OUTAGE_TIME
+    } else {
+        RESPONSE_TIMEOUT
+    };
+    let is_doubtful = overdue < patience || state.may_lack_end_after(sent.frame_ref());
     let mut failure = Failure::new(&NO_RESPONSE, start)
         .saying(text, remedy)
         .of(Detail::Server(server))

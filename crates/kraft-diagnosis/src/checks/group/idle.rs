@@ -236,7 +236,14 @@ fn may_be_waiting(
     let may_be_fetching = connections.any(|connection| {
         let is_fetch = |request: &Exchange<_>| request.api.0 == FETCH_REQUEST.key;
         let has_open_fetch = connection.exchanges.next_expected().is_some_and(is_fetch);
-        !connection.is_closed() && (has_open_fetch || connection.transport.gaps.may_hide_response())
+        if connection.is_closed() {
+            // A client that has just given up on a Fetch request needs time to connect again.
+            return has_open_fetch
+                && state
+                    .last_frame_of(connection)
+                    .is_some_and(|last| state.now - last.time < STALE);
+        }
+        has_open_fetch || connection.transport.gaps.may_hide_response()
     });
     // A client may give up each request before its response.
     let has_asked = state

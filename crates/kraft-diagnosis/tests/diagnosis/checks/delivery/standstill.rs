@@ -433,3 +433,22 @@ fn a_quick_restart_does_not_end_a_standstill() {
     Scrape::stuck(5).run(&mut scenario);
     assert_eq!(reported_rules(&scenario), ["offset_standstill"]);
 }
+
+#[test]
+fn a_standstill_says_that_the_fetches_fail() {
+    const UNSUPPORTED_COMPRESSION_TYPE: i16 = 76;
+    let mut scenario = Scenario::new();
+    let mut consumer = Consumer::join(&mut scenario, 1);
+    for round in 0..5 {
+        consumer.scenario.client_id = "worker";
+        consumer
+            .heartbeat_after(15)
+            .fetch_in_vain(5, UNSUPPORTED_COMPRESSION_TYPE, -1);
+        Scrape::stuck(round).run(consumer.scenario);
+    }
+    let text = format!("{:?}", report(&scenario));
+    assert!(
+        text.contains("the last fetch of worker failed or was redirected"),
+        "{text}"
+    );
+}

@@ -13,7 +13,7 @@ use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::frames::frames_in;
 use kraft_testing::produce::framed;
 use kraft_testing::produce_v3::{request, response};
-use kraft_testing::recordings::{only_alarm, report_of_file, report_of_frames, report_of_recording};
+use kraft_testing::recordings::{only_alarm, read_capture, report_of_file, report_of_frames, report_of_recording};
 use kraft_testing::reports::report;
 use kraft_testing::scenario::{HOST_1, Scenario};
 use kraft_testing::scenes::clients::{connect_client, exchange_produce, produce_request, produce_response};
@@ -251,4 +251,23 @@ fn a_node_that_hangs_on_two_listeners_has_one_entry() {
         &*only_alarm(&report).text,
         "Broker 1 does not respond to requests in time, neither on 10.20.0.2:9092 nor on 10.20.0.2:9094"
     );
+}
+
+const FETCH_HANGS: &str = "captures/operations/fetch-hangs.pcap.zst";
+
+#[test]
+fn a_long_poll_that_is_20_s_overdue_is_a_problem() {
+    let frames = frames_in(&read_capture(FETCH_HANGS));
+    // The Fetch request has waited for 15 s, and for 24 s.
+    for (count, section) in [(111, Notes), (123, Problems)] {
+        let report = report_of_frames(&frames[..count]);
+        assert_eq!(listed_rules(&report), [(section, "no_response")], "{report}");
+    }
+}
+
+#[test]
+fn a_consumer_that_reconnects_after_a_hang_is_not_idle() {
+    let report = report_of_frames(&frames_in(&read_capture(FETCH_HANGS)));
+    assert_eq!(only_alarm(&report).rule, "broker_hangs");
+    assert!(report.resolved.is_empty(), "{report}");
 }
