@@ -360,7 +360,7 @@ fn each_table_of_the_json_has_a_window_with_its_rows_and_its_verbose_columns() {
         consumed: Client, Cluster, Delivered, Delivered again, Log end, Partition, Position, Skipped
         consumers: Aborted, Bytes, Client, Client address, Cluster, Delivered again, Fetches, Isolation, Last fetch (s), Max wait (ms), Member of, Min bytes, Pause (ms), Received, Skipped, Status, Topic, Unfetched, With records
         errors: API, Client, Error, First (s), Forwarded by, Last (s), Message, Resource, Responses, Server, Status
-        failed_connections: Address, Attempts, First seen (s), Last seen (s), State, Status
+        failed_connections: Address, Attempts, First seen (s), Last seen (s), Recovered, State, Status
         groups: Assignor, Cluster, Coordinator, Generation, Group, Lag, Lag known in, Members seen at end, Partitions, Protocol, Rebalances, State, Status
         latency: Broker, Client, Main phases, Queue time (ms), RTT (ms), Requests, Role, Service time (ms)
         latency_by_api: API, Max (ms), Requests, Role, p50 (ms), p99 (ms)
