@@ -235,12 +235,7 @@ impl DatumProblem {
             .schema
             .as_ref()
             .map_or(("", schema), |name| (&name.stem, &name.file));
-        let name_the_message = if stem.ends_with("-key") || stem.ends_with("-value") {
-            format!("Name the right one in the name of the file, as in {stem}@MESSAGE.proto")
-        } else {
-            "Name the right one with a copy of the schema, as TOPIC-value@MESSAGE.proto or TOPIC-key@MESSAGE.proto"
-                .to_owned()
-        };
+        let name_the_message = format!("Name the right one in the name of the file, as in {stem}@MESSAGE.proto");
         match &self.cause {
             DatumCause::UnusablePath(text) => format!("{text}. Check the path, or download the schemas again"),
             DatumCause::MissingSchema { framing, id, unread } => describe_missing(*framing, *id, unread.as_deref()),
