@@ -9,16 +9,13 @@ use kraft_testing::corpus::sample;
 use kraft_testing::floods;
 use kraft_testing::floods::FLOODS;
 use kraft_testing::worst_cases::{
-    ALL, EMPTY_DEFLATE_BLOCKS, EMPTY_GZIP_RECORDS, GROWING, OVERLONG_ZSTD_BLOCKS, RECORDS, SIZE, TrafficWriter,
-    payload_of,
+    ALL, EMPTY_DEFLATE_BLOCKS, GROWING, OVERLONG_ZSTD_BLOCKS, RECORDS, SIZE, TrafficWriter, payload_of,
 };
 
 use crate::harness::instructions::{INSTRUCTION_COUNTER, instructions_in, require_instruction_counter};
 
 /// The instructions that `kraftshark` may need for each byte of a hostile capture, including the report.
 const MAX_INSTRUCTIONS_PER_BYTE: u64 = 5_700;
-/// The same for [`EMPTY_GZIP_RECORDS`]. There, one loop of zlib-rs alone needs 5,000: 17 for each byte that it writes.
-const MAX_FOR_SHORT_GZIP_PATTERNS: u64 = 7_000;
 
 /// Each message has a budget in proportion to its size, so a tenth of the capture shows the cost of a byte.
 #[test]
@@ -51,13 +48,7 @@ fn no_hostile_records_exceed_the_instruction_bound() {
 fn no_hostile_capture_exceeds_the_instruction_bound() {
     for worst in sample(ALL.iter().collect(), 1) {
         let capture = TrafficWriter::capture(worst.write);
-        let is_copied_slowly = worst.description == EMPTY_GZIP_RECORDS.description;
-        let bound = if is_copied_slowly {
-            MAX_FOR_SHORT_GZIP_PATTERNS
-        } else {
-            MAX_INSTRUCTIONS_PER_BYTE
-        };
-        assert_within_instruction_bound(worst.description, &capture, bound);
+        assert_within_instruction_bound(worst.description, &capture, MAX_INSTRUCTIONS_PER_BYTE);
     }
 }
 

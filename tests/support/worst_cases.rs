@@ -48,13 +48,6 @@ pub const FULL_LAST_FRAME: WorstCase = worst_case("9,600 problems, then 2,000 me
     }
 });
 
-/// A worst case for zlib-rs, which copies a short pattern byte by byte.
-pub const EMPTY_GZIP_RECORDS: WorstCase = worst_case("compressed metadata batches of empty records", |traffic| {
-    let empty = [12, 0, 0, 0, 1, 1, 0].repeat(33_000);
-    let empty = batch_with_payload(0, 1, 33_000, &bombs::gzip(&empty, flate2::Compression::best()));
-    traffic.repeat(|traffic, _| traffic.fetch(METADATA_TOPIC, &empty));
-});
-
 /// A worst case for a zstd library that expands a block before it checks its size.
 pub const OVERLONG_ZSTD_BLOCKS: WorstCase = worst_case("zstd blocks that would become 16 MiB each", |traffic| {
     let bombs = batch_with_payload(0, 4, 1, &bombs::zstd_overlong_block(128)).repeat(100);
@@ -79,7 +72,11 @@ pub const ALL: &[WorstCase] = &[
             traffic.repeat(|traffic, id| traffic.request(62, 4, registration(id, b"", &[])));
         },
     ),
-    EMPTY_GZIP_RECORDS,
+    worst_case("compressed metadata batches of empty records", |traffic| {
+        let empty = [12, 0, 0, 0, 1, 1, 0].repeat(33_000);
+        let empty = batch_with_payload(0, 1, 33_000, &bombs::gzip(&empty, flate2::Compression::best()));
+        traffic.repeat(|traffic, _| traffic.fetch(METADATA_TOPIC, &empty));
+    }),
     worst_case("metadata batches that become a MiB of zeros each", |traffic| {
         let bombs = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(1 << 20)).repeat(64);
         traffic.repeat(|traffic, _| traffic.fetch(METADATA_TOPIC, &bombs));

@@ -142,7 +142,7 @@ pub(crate) fn check_batches(
     };
 
     let origin = BatchOrigin::of(message, decoded.dissection.body_version);
-    checker.begin_message(decoded.pdu.captured.len());
+    checker.begin_message(decoded.pdu.captured.len(), decoded.tape);
     for partition in decoded.partitions {
         if partition.batches().is_empty() {
             continue;

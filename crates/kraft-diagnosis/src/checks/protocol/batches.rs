@@ -45,6 +45,8 @@ pub enum Verification {
 pub struct BatchChecker {
     /// How far batches are checked.
     pub verification: Verification,
+    /// Whether only headers and checksums count in the current message.
+    skips_records: bool,
     tape: Tape,
 }
 
@@ -58,8 +60,10 @@ pub struct BatchVerdict {
 }
 
 impl BatchChecker {
-    /// Starts a message of `length` bytes, whose partitions share one budget.
-    pub fn begin_message(&mut self, length: usize) {
+    /// Starts a message of `length` bytes, whose partitions share one budget. `decoded` has its fields.
+    pub fn begin_message(&mut self, length: usize, decoded: &Tape) {
+        // The metadata log has been decoded already. If it exceeds its stricter limits, the report lists it as not read.
+        self.skips_records = self.verification == Verification::Checksums || decoded.lacks_metadata_records;
         self.tape.begin_message(length);
     }
 
@@ -75,8 +79,7 @@ impl BatchChecker {
 
     /// Checks the batches of a partition.
     pub fn check(&mut self, pdu: &CheckedPdu, origin: BatchOrigin, partition: &PartitionEntry) -> BatchVerdict {
-        let skips_records = self.verification == Verification::Checksums;
-        let fault = check_batches(partition.batches(), origin, skips_records, &mut self.tape);
+        let fault = check_batches(partition.batches(), origin, self.skips_records, &mut self.tape);
         let mut verdict = BatchVerdict::default();
         let (Some(fault), Some(target)) = (fault, fault.and_then(|_| partition.target(&pdu.state.names))) else {
             return verdict;
