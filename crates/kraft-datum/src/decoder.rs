@@ -199,11 +199,14 @@ impl DatumDecoder {
         if let Some(framed) = framed.filter(|framed| framed.framing.is_header()) {
             return self.read_by_header(&framed, of_topic.as_ref());
         }
+        let message = of_topic.as_ref().and_then(|found| found.message.as_deref());
         // Avro without a prefix may start like one.
-        let by_topic = of_topic.map(|found| Attempt::of(self.read_for_topic(&found, bytes, None)));
+        let by_topic = of_topic
+            .as_ref()
+            .map(|found| Attempt::of(self.read_for_topic(found, bytes, None)));
         match (by_topic, framed) {
             (Some(by_topic), Some(framed)) if by_topic.reading.is_none() => {
-                let by_prefix = self.read_framed(&framed);
+                let by_prefix = self.read_framed(&framed, message);
                 if by_prefix.reading.is_some() || by_prefix.problem.is_some() {
                     by_prefix
                 } else {
@@ -211,17 +214,21 @@ impl DatumDecoder {
                 }
             }
             (Some(by_topic), _) => by_topic,
-            (None, framed) => framed.map(|framed| self.read_framed(&framed)).unwrap_or_default(),
+            (None, framed) => framed
+                .map(|framed| self.read_framed(&framed, message))
+                .unwrap_or_default(),
         }
     }
 
     fn read_by_header(&mut self, framed: &Framed, of_topic: Option<&Found>) -> Attempt {
-        let by_header = self.read_framed(framed);
+        let message = of_topic.and_then(|found| found.message.as_deref());
+        let by_header = self.read_framed(framed, message);
         if by_header.reading.is_some() {
             return by_header;
         }
         // An application may copy the headers of its input to a record that it serializes in another way.
-        let by_prefix = find_schema(framed.data, &SchemaHeaders::none(false)).map(|framed| self.read_framed(&framed));
+        let by_prefix =
+            find_schema(framed.data, &SchemaHeaders::none(false)).map(|framed| self.read_framed(&framed, message));
         if let Some(by_prefix) = by_prefix.filter(|attempt| attempt.reading.is_some()) {
             return by_prefix;
         }
@@ -249,8 +256,8 @@ impl DatumDecoder {
         result.map_err(|cause| self.problem(found.source, cause))
     }
 
-    /// Reads a key or value with the schema that it names.
-    fn read_framed(&mut self, framed: &Framed) -> Attempt {
+    /// Reads a key or value with the schema that it names. `message` is the Protobuf message of its topic.
+    fn read_framed(&mut self, framed: &Framed, message: Option<&str>) -> Attempt {
         let Some(id) = framed.id else {
             let result = self.read_container(framed.data);
             return Attempt::of(result.map_err(|cause| DatumProblem { schema: None, cause }));
@@ -268,7 +275,7 @@ impl DatumDecoder {
                     .and_then(|()| self.usable_schema(source, rival))
                     .and_then(|schema| {
                         let data = data_of(framed, &self.inflater);
-                        self.reader.read(&mut self.catalog, schema, data, Some(framed), None)
+                        self.reader.read(&mut self.catalog, schema, data, Some(framed), message)
                     });
                 Attempt::of(result.map_err(|cause| self.problem(source, cause)))
             }

@@ -70,7 +70,7 @@ pub(crate) struct DatumReader {
 }
 
 impl DatumReader {
-    /// Reads the uncompressed `data` of a key or value. `message` is the Protobuf message for one that does not name its own.
+    /// Reads the uncompressed `data` of a key or value. `message` is the Protobuf message that the user has named for its topic.
     #[inline]
     pub(crate) fn read(
         &mut self,
@@ -90,11 +90,8 @@ impl DatumReader {
                 let split = framed.map_or(Some((MessageType::Unnamed, data)), |framed| {
                     split_message_type(framed, data)
                 });
-                let (mut message_type, bytes) = split.ok_or(DatumDefect::UnknownMessage)?;
-                if let (MessageType::Unnamed, Some(name)) = (&message_type, message) {
-                    message_type = MessageType::Name(name);
-                }
-                self.read_protobuf(catalog, file, &message_type, bytes)?;
+                let (message_type, bytes) = split.ok_or(DatumDefect::UnknownMessage)?;
+                self.read_protobuf(catalog, file, &message_type, message, bytes)?;
                 Ok(Reading::of(ReadAs::Protobuf, bytes))
             }
             Schema::Json if is_json(data) => Ok(Reading::of(ReadAs::Json, data)),
@@ -138,6 +135,7 @@ impl DatumReader {
         catalog: &mut Catalog,
         file: FileId,
         message_type: &MessageType,
+        of_topic: Option<&str>,
         bytes: &[u8],
     ) -> Result<(), DatumCause> {
         loop {
@@ -150,7 +148,7 @@ impl DatumReader {
                 &mut self.wire_fields,
                 &mut self.tape,
             );
-            let result = read_message(&mut reader, file, message_type, &catalog.table);
+            let result = read_message(&mut reader, file, message_type, of_topic, &catalog.table);
             self.values_read += reader.values_read();
             if !(reader.has_unknown_any && catalog.complete_protobuf()) {
                 return result;

@@ -10,23 +10,23 @@ use super::types::{FileId, MessageId, MessageRole, ProtobufTypes};
 use crate::model::types::TypeTable;
 use crate::problem::{DatumCause, DatumDefect};
 
-/// Reads the bytes of `reader` as the message that `message_type` names in `file`.
+/// Reads the bytes of `reader` as the message that `message_type` names in `file`. `of_topic` is the message that the user
+/// has named for the topic. It applies where the wire leaves a choice.
 pub(crate) fn read_message(
     reader: &mut ProtobufReader,
     file: FileId,
     message_type: &MessageType,
+    of_topic: Option<&str>,
     table: &TypeTable,
 ) -> Result<(), DatumCause> {
     let types = reader.types;
-    let message = match *message_type {
-        MessageType::Indexes(ref indexes) => return read_by_indexes(reader, file, indexes),
-        MessageType::Unnamed => return read_best_fit(reader, &types[file].top_level, table),
-        MessageType::Name(name) => {
-            let by_full_name = types.find(name, &[file]).and_then(|symbol| symbol.as_value());
-            let message = by_full_name.or_else(|| *types[file].by_short_name.get(name)?);
-            message.ok_or_else(|| DatumCause::UnknownMessage(name.into()))?
+    let message = match (message_type, of_topic) {
+        (MessageType::Indexes(indexes), _) => return read_by_indexes(reader, file, indexes, of_topic),
+        (MessageType::Unnamed, None) => return read_best_fit(reader, &types[file].top_level, table),
+        (&MessageType::Name(name), _) | (MessageType::Unnamed, Some(name)) => {
+            find_by_name(types, file, name).ok_or_else(|| DatumCause::UnknownMessage(name.into()))?
         }
-        MessageType::Position(position) => {
+        (&MessageType::Position(position), _) => {
             let message = types[file].sorted.get(position as usize);
             *message.ok_or(DatumDefect::UnknownMessage)?
         }
@@ -34,15 +34,34 @@ pub(crate) fn read_message(
     reader.read(message).map(|_| ())
 }
 
+fn find_by_name(types: &ProtobufTypes, file: FileId, name: &str) -> Option<MessageId> {
+    let by_full_name = types.find(name, &[file]).and_then(|symbol| symbol.as_value());
+    by_full_name.or_else(|| *types[file].by_short_name.get(name)?)
+}
+
 /// Confluent's serializer for Java counts the messages that are written in the schema. Those for other languages also count
-/// the entries of maps. So the second count is only used if the first finds no message, or one that fits worse.
-fn read_by_indexes(reader: &mut ProtobufReader, file: FileId, indexes: &[u32]) -> Result<(), DatumCause> {
-    let [written, counted] = [false, true].map(|counts_implied| follow(reader.types, file, indexes, counts_implied));
-    let first = written.or(counted).ok_or(DatumDefect::UnknownMessage)?;
-    let result = reader.read(first);
-    let Some(second) = counted.filter(|second| *second != first && result != Ok(UnknownFields::NONE)) else {
-        return result.map(|_| ());
+/// the entries of maps. Nothing on the wire says which one was used. So the message that fits better applies.
+/// If both fit equally well, it is the one named by `of_topic`, or else Java's.
+fn read_by_indexes(
+    reader: &mut ProtobufReader,
+    file: FileId,
+    indexes: &[u32],
+    of_topic: Option<&str>,
+) -> Result<(), DatumCause> {
+    let types = reader.types;
+    let [written, counted] = [false, true].map(|counts_implied| follow(types, file, indexes, counts_implied));
+    let mut first = written.or(counted).ok_or(DatumDefect::UnknownMessage)?;
+    let Some(mut second) = counted.filter(|second| *second != first) else {
+        return reader.read(first).map(|_| ());
     };
+    if of_topic.and_then(|name| find_by_name(types, file, name)) == Some(second) {
+        std::mem::swap(&mut first, &mut second);
+    }
+
+    let result = reader.read(first);
+    if result == Ok(UnknownFields::NONE) {
+        return Ok(());
+    }
     match (result, reader.read(second)) {
         (Ok(unknown), Ok(other)) if other < unknown => Ok(()),
         (Ok(_), _) => reader.read(first).map(|_| ()),

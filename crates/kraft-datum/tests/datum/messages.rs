@@ -86,6 +86,21 @@ fn message_indexes_count_the_entries_of_maps_only_if_that_fits_better() {
 }
 
 #[test]
+fn the_user_may_name_the_message_if_indexes_fit_two() {
+    // This is a Payment from Java, and a Refund from Python.
+    let value = prefixed(1, b"\x04\x00\x02\x08\x05");
+    let with_copy = |name| decode(&[("1.proto", LEDGER), (name, LEDGER)], &value);
+    for name in ["other.proto", "t-value.proto", "t-value@Ledger.proto"] {
+        assert_eq!(with_copy(name), Ok(json!({"paid": 5})), "{name}");
+    }
+    assert_eq!(with_copy("t-value@Payment.proto"), Ok(json!({"paid": 5})));
+    assert_eq!(
+        with_copy("t-value@Refund.proto"),
+        Ok(json!({"refunded": 5, "reason": ""}))
+    );
+}
+
+#[test]
 fn an_any_has_the_fields_of_its_content_if_that_has_one_definition() {
     let envelope = "syntax = 'proto3'; package p; import 'google/protobuf/any.proto';
         message Envelope { google.protobuf.Any event = 1; } message Sold { int32 count = 1; }";
