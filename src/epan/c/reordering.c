@@ -1,5 +1,5 @@
 /*
- * Passes segments to Wireshark's TCP reassembly in the order that reordering.rs has decided on.
+ * Passes segments to Wireshark's TCP reassembly in the order that reordering/mod.rs has decided on.
  *
  * TCP dissects the header of each segment as usual. If the payload has to wait, or is late, TCP is kept from reassembling it.
  * Afterwards, it gets the bytes that have become readable, as it does from the dissector of a proxy. The first pass records

@@ -1,0 +1,65 @@
+//! Joins the chunks that become readable into deliveries for TCP.
+
+use std::collections::VecDeque;
+
+use kraft_capture::StreamChunk;
+use kraft_net::{Side, StreamKey};
+
+/// TCP does not begin to reassemble a PDU of which one segment has more bytes than this.
+const MAX_DELIVERY: usize = 1 << 20;
+
+/// Consecutive bytes that TCP gets as if they were one segment.
+pub(in crate::epan) struct Delivery {
+    pub(super) key: StreamKey,
+    pub(super) sender: Side,
+    /// Whether `sender` is the receiver of the current segment.
+    pub(in crate::epan) is_reversed: bool,
+    /// The end of the overtaken run to which the bytes belong, if there is one.
+    pub(super) run_end: Option<u32>,
+    pub(in crate::epan) sequence: u32,
+    /// The captured bytes.
+    pub(in crate::epan) bytes: Vec<u8>,
+    /// The length on the wire, which is greater if the snap length has cut a segment.
+    pub(in crate::epan) length: u32,
+    /// The frames that have carried the bytes.
+    pub(in crate::epan) frames: Vec<u32>,
+}
+
+/// Joins the chunks that become readable in one direction.
+pub(super) struct DeliveryWriter<'a> {
+    pub(super) deliveries: &'a mut VecDeque<Delivery>,
+    pub(super) key: StreamKey,
+    pub(super) sender: Side,
+    pub(super) is_reversed: bool,
+}
+
+impl DeliveryWriter<'_> {
+    pub(super) fn add(&mut self, chunk: StreamChunk, run_end: Option<u32>) {
+        if chunk.captured.is_empty() {
+            return;
+        }
+        // TCP does not reassemble a segment that the snap length has cut, so that one stays apart.
+        if let Some(last) = self.deliveries.back_mut()
+            && last.bytes.len() == last.length as usize
+            && chunk.is_whole()
+        {
+            let is_next = last.sequence.wrapping_add(last.length) == chunk.sequence;
+            let has_room = last.bytes.len() + chunk.captured.len() <= MAX_DELIVERY;
+            if is_next && has_room && last.sender == self.sender && last.run_end == run_end {
+                last.bytes.extend_from_slice(chunk.captured);
+                last.length += chunk.length;
+                return;
+            }
+        }
+        self.deliveries.push_back(Delivery {
+            key: self.key,
+            sender: self.sender,
+            is_reversed: self.is_reversed,
+            run_end,
+            sequence: chunk.sequence,
+            bytes: chunk.captured.to_vec(),
+            length: chunk.length,
+            frames: Vec::new(),
+        });
+    }
+}
