@@ -18,6 +18,7 @@ use std::ffi::{CStr, c_int};
 use std::ops::Deref;
 
 use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::redact::FILLER;
 use kraft_protocol::schema::{FilterId, FilterValue};
 use kraft_protocol::util::TimeDelta;
 
@@ -26,9 +27,6 @@ use super::sys;
 
 /// The number of bytes of a label that Wireshark shows.
 pub(super) const MAX_LABEL_LEN: usize = sys::ITEM_LABEL_LENGTH as usize;
-
-/// The byte that replaces those of a secret.
-pub(super) const FILLER: u8 = b'*';
 
 /// The buffer in which texts are passed to epan. It is reused, to avoid an allocation for each item.
 pub(super) type TextBuffer = RefCell<String>;

@@ -9,7 +9,7 @@ use kraft_protocol::schema::{self, error_codes, header};
 use kraft_protocol::util::Direction;
 
 /// The length of a size prefix in bytes.
-pub(crate) const PREFIX_LENGTH: usize = 4;
+pub(crate) const PREFIX_LENGTH: usize = kraft_net::SIZE_PREFIX_LENGTH as usize;
 /// The offset of the client id in a request header.
 const CLIENT_ID_AT: usize = 8;
 

@@ -257,9 +257,6 @@ kraft_add_data_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes,
     RETURN_GUARDED(add_data_source(parent, pinfo, bytes, length, name));
 }
 
-/* The key for packet data with the last source_copy. shim.c and topics.c use the keys before it. */
-#define SOURCE_COPY_KEY 2
-
 /* A copy of a data source. All PDUs in that source share it. */
 typedef struct {
     tvbuff_t *source;
@@ -269,12 +266,12 @@ typedef struct {
 static tvbuff_t *
 copy_of_source(tvbuff_t *source, packet_info *pinfo)
 {
-    source_copy *last = p_get_proto_data(pinfo->pool, pinfo, proto_kraft, SOURCE_COPY_KEY);
+    source_copy *last = p_get_proto_data(pinfo->pool, pinfo, proto_kraft, KRAFT_DATA_SOURCE_COPY);
     const guint length = tvb_captured_length(source);
 
     if (!last) {
         last = wmem_new0(pinfo->pool, source_copy);
-        p_add_proto_data(pinfo->pool, pinfo, proto_kraft, SOURCE_COPY_KEY, last);
+        p_add_proto_data(pinfo->pool, pinfo, proto_kraft, KRAFT_DATA_SOURCE_COPY, last);
     }
     if (last->source != source) {
         const guint8 *bytes = tvb_memdup(pinfo->pool, source, 0, length);

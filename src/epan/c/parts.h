@@ -52,6 +52,13 @@ typedef struct kraft_frame_state {
     wmem_list_t *subdissector_calls; /* of the current PDU; NULL if there are none */
 } kraft_frame_state;
 
+/* The keys of the data that proto_kraft attaches to a packet. */
+enum {
+    KRAFT_DATA_FRAME_STATE,
+    KRAFT_DATA_TOPIC,       /* the first topic of the packet, which Decode As suggests */
+    KRAFT_DATA_SOURCE_COPY, /* the last copy of a data source, in which secrets are overwritten */
+};
+
 /* An exception of epan. The message may be NULL, and is valid until the next exception is caught. */
 typedef struct {
     gboolean thrown;

@@ -16,12 +16,6 @@ typedef struct {
     proto_tree *tree;
 } subdissector_call;
 
-/*
- * The key for packet data with the first topic of the packet, which Decode As suggests. Key 0 is used for the
- * kraft_frame_state.
- */
-#define TOPIC_DATA_KEY 1
-
 /* The dissectors for values and keys, by topic name. */
 static dissector_table_t value_dissectors;
 static dissector_table_t key_dissectors;
@@ -73,8 +67,8 @@ kraft_find_subdissector(const kraft_pdu *pdu, const char *topic, gboolean is_key
 {
     packet_info *pinfo = pdu->pinfo;
 
-    if (!p_get_proto_data(pinfo->pool, pinfo, proto_kraft, TOPIC_DATA_KEY))
-        p_add_proto_data(pinfo->pool, pinfo, proto_kraft, TOPIC_DATA_KEY, wmem_strdup(pinfo->pool, topic));
+    if (!p_get_proto_data(pinfo->pool, pinfo, proto_kraft, KRAFT_DATA_TOPIC))
+        p_add_proto_data(pinfo->pool, pinfo, proto_kraft, KRAFT_DATA_TOPIC, wmem_strdup(pinfo->pool, topic));
     return dissector_get_string_handle(is_key ? key_dissectors : value_dissectors, topic);
 }
 
@@ -156,7 +150,7 @@ static const char *const formats[] = { "json", "xml", "protobuf", "cbor", "msgpa
 static void
 topic_label(packet_info *pinfo, gchar *result)
 {
-    const char *topic = (const char *)p_get_proto_data(pinfo->pool, pinfo, proto_kraft, TOPIC_DATA_KEY);
+    const char *topic = (const char *)p_get_proto_data(pinfo->pool, pinfo, proto_kraft, KRAFT_DATA_TOPIC);
 
     snprintf(result, MAX_DECODE_AS_PROMPT_LEN, "Kafka topic %s as", topic ? topic : "(none in this packet)");
 }
@@ -164,7 +158,7 @@ topic_label(packet_info *pinfo, gchar *result)
 static gpointer
 topic_value(packet_info *pinfo)
 {
-    return p_get_proto_data(pinfo->pool, pinfo, proto_kraft, TOPIC_DATA_KEY);
+    return p_get_proto_data(pinfo->pool, pinfo, proto_kraft, KRAFT_DATA_TOPIC);
 }
 
 void

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use kraft_analysis::AnnotatedPdu;
+use kraft_net::SIZE_PREFIX_LENGTH;
 use kraft_protocol::bytes::{ByteRange, FieldNode, FieldValue, FoundValue};
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::schema::values::{ValueNames, reserved_directory};
@@ -114,8 +115,7 @@ pub(super) fn set_label(
 
 /// The API key and version that a header belongs to. Any but the one behind the size prefix is inside an Envelope.
 fn api_of_header(header: &FieldNode, pdu: &AnnotatedPdu) -> Option<(i16, i16)> {
-    const SIZE_PREFIX: u32 = 4;
-    if header.range.at == SIZE_PREFIX {
+    if header.range.at == SIZE_PREFIX_LENGTH {
         pdu.dissection.api
     } else {
         Some(pdu.dissection.inner?.api)

@@ -50,8 +50,10 @@ impl State {
 
         let mut own = Vec::new();
         let membership = self.clients.get(member.client).and_then(|client| client.membership);
-        let is_shared = membership.is_some_and(|membership| membership.has_several_members);
-        let (true, Some(partitions), Some((_, assignment))) = (is_shared, &member.partitions, member.assigned) else {
+        if !membership.is_some_and(|membership| membership.has_several_members) {
+            return own;
+        }
+        let (Some(partitions), Some((_, assignment))) = (&member.partitions, member.assigned) else {
             return own;
         };
         for target in partitions.iter().step_by(partitions.len().div_ceil(SAMPLE_SIZE).max(1)) {
