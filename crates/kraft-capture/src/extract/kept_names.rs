@@ -23,7 +23,7 @@ pub(super) fn keep_selected(names: &Narrowing, pseudonyms: &mut Pseudonyms) {
     }
 }
 
-/// The observer of a pass before anything is replaced. Only a later message shows that the user in a SASL token is no mistyped
+/// Collects names before anything is replaced. Only a later message shows that the user in a SASL token is not a mistyped
 /// password. And if all names are to stay, a text may quote one before any field has it.
 pub(crate) struct NameCollector(pub(crate) Pseudonyms);
 

@@ -1,9 +1,9 @@
 //! Writes a new capture: with all of Kafka's traffic, or with the connections of one problem, or of some clients, groups or
 //! topics.
 //!
-//! A quick pass finds the [names that stay](kept_names). The next one makes the report, notes the connection of each frame and the
-//! clients on each connection, and collects the [clean bytes](super::redact). The last pass writes the frames. For a problem,
-//! passes in between try which connections it needs.
+//! The first pass makes the report, notes the connection of each frame and the clients on each connection, and collects the
+//! [clean bytes](super::redact). The last pass writes the frames. For a problem, passes in between try which connections it needs.
+//! Unless payloads are kept, a search for the [names that stay](kept_names) reads the captures before all these passes.
 
 mod comparison;
 mod connection_map;
