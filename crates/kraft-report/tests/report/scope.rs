@@ -24,6 +24,16 @@ fn is_part_of(entry: &Entry, whole: &Entry) -> bool {
         && entry.related.iter().all(has_whole)
 }
 
+/// Whether a narrowed entry lacks a party, an occurrence, an error or a consequence of the `whole` one.
+fn has_lost_members(entry: &Entry, whole: &Entry) -> bool {
+    let mut related = entry.related.iter().zip(&whole.related);
+    entry.who != whole.who
+        || entry.count != whole.count
+        || entry.errors != whole.errors
+        || entry.related.len() < whole.related.len()
+        || related.any(|(own, other)| has_lost_members(own, other))
+}
+
 fn column(rows: &[Cells], key: &str) -> Vec<String> {
     rows.iter().map(|row| row[key].to_string()).collect()
 }
@@ -74,7 +84,9 @@ fn narrowing_adds_nothing_and_keeps_the_problems_of_what_it_names() {
                 for (list, of_whole) in narrowed.lists().iter().zip(whole.lists()) {
                     for entry in list.entries {
                         let same = of_whole.entries.iter().find(|other| other.number == entry.number);
-                        assert!(same.is_some_and(|same| is_part_of(entry, same)), "{context}: {entry}");
+                        let same = same.unwrap_or_else(|| panic!("{context}: {entry}"));
+                        assert!(is_part_of(entry, same), "{context}: {entry}");
+                        assert!(entry == same || has_lost_members(entry, same), "{context}: {entry}");
                     }
                 }
                 for (name, rows) in &narrowed.tables {
