@@ -1,7 +1,7 @@
 //! The entries of the report, by the row of a table that they belong to. So a table cannot contradict the report.
 
 use foldhash::HashMap;
-use kraft_diagnosis::{Component, ComponentKind, Diagnosis, JudgedEpisode, Status};
+use kraft_diagnosis::{Component, ComponentKind, ConnectionOutcome, Diagnosis, JudgedEpisode, Status};
 use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{Endpoint, Name};
 use kraft_state::facts::{ClientKey, TopicPartition};
@@ -48,6 +48,8 @@ pub(crate) enum RowOwner {
     Node(NodeId),
     /// The address of a server.
     Server(Endpoint),
+    /// The connections to a server that fail in one way.
+    FailedConnections(Endpoint, ConnectionOutcome),
     /// A broker as the follower in a partition.
     Follower(NodeId, TopicPartition),
     Client(ClientKey),
@@ -132,6 +134,10 @@ fn owners(problem: &JudgedEpisode, state: &State) -> SmallVec<RowOwner, 8> {
         Component::Partition(target) => owners.push(RowOwner::Topic(target.topic)),
         Component::GroupPartition(group, target) => owners.push(RowOwner::GroupPartition(group, target)),
         _ => {}
+    }
+    if let Some(server) = problem.episode.server() {
+        let failed = problem.episode.failed_connections.iter();
+        owners.extend(failed.map(|(outcome, _)| RowOwner::FailedConnections(server, outcome)));
     }
     owners.extend(problem.component.group().map(RowOwner::Group));
 

@@ -63,7 +63,7 @@ impl Row for FailureRow {
     ];
 
     fn owner(&self, _: &State) -> Option<RowOwner> {
-        Some(RowOwner::Server(self.server))
+        Some(RowOwner::FailedConnections(self.server, self.outcome))
     }
 }
 

@@ -622,3 +622,25 @@ fn failed_connections_say_whether_they_have_recovered() {
     assert_eq!(recovered(true), ["yes"]);
     assert_eq!(recovered(false), ["no"]);
 }
+
+#[test]
+fn failed_connections_point_to_the_entry_about_their_own_outcome() {
+    let mut writer = CaptureWriter::new();
+    for port in 40_000..40_010 {
+        writer.refuse_between([10, 1], port, 9092);
+        writer.pause(Duration::from_secs(1));
+    }
+    let mut connection = writer.open_between([10, 1], 40_010, 9092);
+    writer.send(&mut connection, End::Client, &produce::request(9, 1, "shop", 10));
+    writer.send(&mut connection, End::Server, &produce::result(9, 1, 0, 0));
+    writer.pause(Duration::from_secs(600));
+    for _ in 0..20 {
+        writer.syn_between([11, 1], 40_000, 9092);
+        writer.pause(Duration::from_secs(3));
+    }
+
+    let report = kraft_capture::report_from(&writer.finish()[..]).expect("it is a capture");
+    let rows = report.tables["failed_connections"].iter();
+    let rows = Vec::from_iter(rows.map(|row| format!("{}: {}", row["state"], row["status"])));
+    assert_eq!(rows, ["refused: resolved", "no response: problem"], "{report}");
+}
