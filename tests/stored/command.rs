@@ -6,8 +6,8 @@ use serde_json::Value;
 use super::read;
 use crate::harness::command::run;
 
-const REPORTS: [&str; 2] = ["0.6.0/report.json", "0.7.0/report.json"];
-const EXTRACT: &str = "tests/stored/0.7.0/extract.pcapng";
+const REPORTS: [&str; 3] = ["0.6.0/report.json", "0.7.0/report.json", "0.8.0/report.json"];
+const RELEASES_WITH_EXTRACT: [&str; 2] = ["0.7.0", "0.8.0"];
 
 /// Asserts that `current` has each key and value of `stored`, at any depth. It may have further keys.
 fn assert_has_all_of(stored: &Value, current: &Value, path: &str) {
@@ -31,6 +31,10 @@ fn assert_has_all_of(stored: &Value, current: &Value, path: &str) {
 
 fn open(path: &str) -> Report {
     Report::from_json(read(path).as_bytes()).unwrap_or_else(|error| panic!("{path}: {error}"))
+}
+
+fn extract_of(release: &str) -> String {
+    format!("tests/stored/{release}/extract.pcapng")
 }
 
 fn parse(json: &str) -> Value {
@@ -91,28 +95,33 @@ fn the_same_capture_gives_the_same_baseline() {
     }
 }
 
-/// The extract is encrypted, with its made-up secrets in the file.
+/// The extracts are encrypted, with their made-up secrets in the file.
 #[test]
 fn an_extract_has_the_same_messages_and_records() {
-    for (command, count) in [("messages", 28), ("records", 5)] {
-        let mut stored = Vec::from_iter(read(&format!("0.7.0/extract.{command}.jsonl")).lines().map(parse));
-        assert_eq!(stored.len(), count);
-        for line in &mut stored {
-            // This text is not in the extract, and may change in any release.
-            line.as_object_mut().expect("a line is an object").remove("info");
+    for release in RELEASES_WITH_EXTRACT {
+        for (command, count) in [("messages", 28), ("records", 5)] {
+            let name = format!("{release}/extract.{command}.jsonl");
+            let mut stored = Vec::from_iter(read(&name).lines().map(parse));
+            assert_eq!(stored.len(), count);
+            for line in &mut stored {
+                // This text is not in the extract, and may change in any release.
+                line.as_object_mut().expect("a line is an object").remove("info");
+            }
+            let current = stdout_of(&[command, &extract_of(release)]).lines().map(parse).collect();
+            assert_has_all_of(&Value::Array(stored), &current, &name);
         }
-        let current = stdout_of(&[command, EXTRACT]).lines().map(parse).collect();
-        assert_has_all_of(&Value::Array(stored), &current, command);
     }
 }
 
 #[test]
 fn the_report_of_an_extract_covers_all_of_it() {
-    let report = kraft::report(EXTRACT).expect("the extract should open");
-    assert_eq!(report.not_read, []);
-    assert_eq!(report.verdict, kraft::Verdict::Ok, "{report}");
-    assert_eq!(
-        (report.capture.messages, report.capture.records_produced),
-        (28, Some(5))
-    );
+    for release in RELEASES_WITH_EXTRACT {
+        let report = kraft::report(extract_of(release)).expect("the extract should open");
+        assert_eq!(report.not_read, []);
+        assert_eq!(report.verdict, kraft::Verdict::Ok, "{report}");
+        assert_eq!(
+            (report.capture.messages, report.capture.records_produced),
+            (28, Some(5))
+        );
+    }
 }

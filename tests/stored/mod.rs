@@ -11,6 +11,8 @@
 //! | `0.7.0/extract.COMMAND.jsonl` | `kraftshark COMMAND` for that extract |
 //! | `0.7.0/preferences` | `tshark -G currentprefs` with each preference changed; these are the plugin's lines |
 //! | `0.7.0/profile` | `install.sh`, which copies `packaging/profile/KRaft` |
+//! | `0.8.0/report.json` | `kraftshark --json captures/faults/{clients-wrong-address.pcap,limit-lowered.pcap.zst}` |
+//! | `0.8.0/extract.*` | the same commands as for 0.7.0 |
 
 mod command;
 #[cfg(feature = "plugin")]
