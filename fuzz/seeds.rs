@@ -231,10 +231,9 @@ fn codec_seeds(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
             value: FieldValue::Int(number),
             ..
         } = pair[0]
+            && CODECS.contains(&field)
         {
-            if CODECS.contains(&field) {
-                codec = number as u8;
-            }
+            codec = number as u8;
         }
         let [
             TapeEvent::Open {
