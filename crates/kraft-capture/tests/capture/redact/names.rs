@@ -119,11 +119,13 @@ fn content_of(capture: &[u8]) -> Option<Content> {
 fn leaks(reader: fn() -> Reader<'static>, capture: &Path) -> Vec<String> {
     /// A name with one short word to replace may by chance equal the replacement of another name, but not in each extract.
     const MAX_EXTRACTS: usize = 12;
+    /// Confluent's serializers choose this name, not their users. It stays, because it shows how a record names its schema.
+    const SCHEMA_HEADER: &str = "__value_schema_id";
 
     let Some(Content { mut texts, .. }) = content_of(&read_capture(capture)) else {
         return Vec::new();
     };
-    texts.retain(|text| text.len() >= MIN_LENGTH && !is_harmless(text));
+    texts.retain(|text| text.len() >= MIN_LENGTH && !is_harmless(text) && text != SCHEMA_HEADER);
     for _ in 0..MAX_EXTRACTS {
         if !texts.is_empty() {
             texts = texts_in_extract(reader(), capture, &texts);
