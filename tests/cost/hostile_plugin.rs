@@ -162,13 +162,15 @@ mod exhaustive {
     #[test]
     #[ignore = "slow"]
     fn no_printed_tree_exceeds_the_memory_bound() {
+        /// The tree has all batches of a message, which may expand a thousandfold. In KiB.
+        const MAX_TREE_MEMORY: u64 = 200 << 10;
         for worst in TREES {
             let file = tshark().write("hostile-tree-memory.pcap", &TrafficWriter::capture(worst.write));
             let baseline = baseline_memory(tshark(), &["-n", "-r", &file, "-c", "1"]);
             let added = tshark()
                 .peak_memory(&["-n", "-V", "-r", &file])
                 .saturating_sub(baseline);
-            assert!(added < MAX_MEMORY, "{}: {} MB", worst.description, added >> 10);
+            assert!(added < MAX_TREE_MEMORY, "{}: {} MB", worst.description, added >> 10);
         }
     }
 
