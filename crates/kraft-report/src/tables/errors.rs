@@ -235,6 +235,12 @@ impl Table for ErrorTable {
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let names = &context.state.names;
+        let mut resources = self.errors.iter().filter_map(|(key, _)| key.resource);
+        // Merging copies all rows, and is only needed if a topic id has got its name.
+        if resources.all(|resource| names.resolve_placeholder(resource) == resource) {
+            return vec![self.errors.section(context)];
+        }
+
         let mut rows = LinkedHashMap::<ErrorRowKey, ErrorRow>::new();
         for (mut key, row) in self.errors.iter() {
             key.resource = key.resource.map(|resource| names.resolve_placeholder(resource));
