@@ -136,9 +136,8 @@ mod exhaustive {
     #[test]
     #[ignore = "slow"]
     fn no_flood_exceeds_the_instruction_bound() {
-        /// The decoder stops at its limit of values, so the cost of a flood follows that limit.
-        const MAX_PER_VALUE: usize = 1_000;
-        const MAX_PER_BYTE: u64 = (MAX_PER_VALUE * limits::MESSAGE_VALUES / floods::SIZE) as u64;
+        /// The decoder stops at its limit of events, long before the end of such a message.
+        const MAX_PER_BYTE: u64 = 108;
         for flood in sample(FLOODS.iter().collect(), 0) {
             assert_within_instruction_bound(flood.description, &flood.capture(floods::SIZE), MAX_PER_BYTE);
         }

@@ -37,8 +37,8 @@ pub use produce::{Acknowledgment, ProducerSettings};
 pub use quorum::{LeaderAndEpoch, PendingQuorumRequest, QuorumContent, QuorumMessage, Vote, VoterChange};
 pub use quotas::{QuotaEntity, QuotaTarget};
 pub use registration::{
-    HeartbeatRequest, HeartbeatResponse, Registration, RegistrationOrigin, SupportedFeature, listener_protocols,
-    offline_directories, unknown_security_protocols,
+    HeartbeatRequest, HeartbeatResponse, Registration, RegistrationOrigin, SupportedFeature, first_listeners,
+    listener_protocols, offline_directories, unknown_security_protocols,
 };
 pub use replicas::NO_LEADER;
 pub use sasl::SaslStep;

@@ -64,11 +64,17 @@ impl SupportedFeature {
     }
 }
 
+/// The listeners of a registration that are stored and checked. A broker has a few, but a crafted request can have millions.
+pub fn first_listeners(
+    request: BrokerRegistrationRequest<'_>,
+) -> impl Iterator<Item = broker_registration_request::Listener<'_>> {
+    const MAX_LISTENERS: usize = 256;
+    request.listeners().take(MAX_LISTENERS)
+}
+
 /// The listeners of a registration whose security protocol does not exist: its id, and the bytes of that id.
 pub fn unknown_security_protocols(request: BrokerRegistrationRequest<'_>) -> impl Iterator<Item = (i64, ByteRange)> {
-    let found = request
-        .listeners()
-        .filter_map(|listener| listener.security_protocol_field());
+    let found = first_listeners(request).filter_map(|listener| listener.security_protocol_field());
     let protocols = found.filter_map(|found| Some((found.int()?, found.range())));
     protocols.filter(|(id, _)| enum_name(SECURITY_PROTOCOLS, *id).is_none())
 }

@@ -8,7 +8,9 @@ use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, PduRef
 use kraft_protocol::views::{AnyMessage, BrokerRegistrationRequest, BrokerRegistrationResponse, View};
 
 use super::quorum::record_supported_level;
-use crate::facts::{Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, offline_directories};
+use crate::facts::{
+    Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, first_listeners, offline_directories,
+};
 use crate::model::cluster::broker::{
     AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, RegistrationAttempt,
 };
@@ -71,7 +73,7 @@ fn record_listeners(facts: &Facts, broker: NodeId, state: &mut State) {
     let Some(request) = facts.message.cast::<BrokerRegistrationRequest>() else {
         return;
     };
-    for listener in request.listeners() {
+    for listener in first_listeners(request) {
         if let (Some(host), Some(port)) = (listener.host(), listener.port()) {
             state
                 .endpoints

@@ -3,9 +3,9 @@
 use kraft_protocol::bytes::FoundValue;
 use kraft_protocol::util::{NameKind, is_loopback};
 use kraft_protocol::views::{BrokerRegistrationRequest, View};
-use kraft_state::facts::unknown_security_protocols;
+use kraft_state::facts::{first_listeners, unknown_security_protocols};
 
-use super::duplicates::{COMPARED, for_duplicates};
+use super::duplicates::for_duplicates;
 use crate::checks::context::Context;
 use crate::{Detail, Recorder, Sentence, any_of, rules, say};
 
@@ -40,10 +40,7 @@ pub(super) fn on_request(context: &Context, request: BrokerRegistrationRequest, 
 
 /// The hosts of the first listeners.
 fn hosts(request: BrokerRegistrationRequest<'_>) -> impl Iterator<Item = FoundValue<'_>> {
-    request
-        .listeners()
-        .filter_map(|listener| listener.host_field())
-        .take(COMPARED)
+    first_listeners(request).filter_map(|listener| listener.host_field())
 }
 
 /// Describes a security protocol that does not exist.
@@ -119,7 +116,7 @@ fn local_listener(context: &Context, request: BrokerRegistrationRequest, out: &m
 }
 
 fn port_zero(request: BrokerRegistrationRequest, out: &mut Recorder) {
-    let ports = request.listeners().filter_map(|listener| listener.port_field());
+    let ports = first_listeners(request).filter_map(|listener| listener.port_field());
     for found in ports.filter(|found| found.int() == Some(0)) {
         let cause = "Clients cannot connect to port 0";
         out.report(PORT_ZERO.at(found.range(), cause, "Check advertised.listeners"));
@@ -127,7 +124,7 @@ fn port_zero(request: BrokerRegistrationRequest, out: &mut Recorder) {
 }
 
 fn duplicate_listener(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
-    let listeners = request.listeners();
+    let listeners = first_listeners(request);
     let names = listeners.filter_map(|listener| Some((listener.untyped().range(), listener.name()?)));
     for_duplicates(names, |place, name| {
         let name = context.name(NameKind::Keyword, name);
