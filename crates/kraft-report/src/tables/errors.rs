@@ -2,13 +2,13 @@
 
 use std::fmt::Write;
 
-use hashlink::LinkedHashMap;
+use foldhash::{HashMap, HashSet};
 use kraft_diagnosis::Argument;
 use kraft_protocol::schema;
 use kraft_protocol::schema::error_codes::ErrorCode;
 use kraft_protocol::schema::messages::ENVELOPE_REQUEST;
 use kraft_protocol::summary::METADATA_TOPIC;
-use kraft_protocol::util::{Endpoint, Name, NameKind, limits};
+use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable, limits};
 use kraft_state::facts::{ClientKey, CountedError, TopicPartition};
 use kraft_state::{NodeId, State};
 
@@ -55,6 +55,14 @@ impl ErrorRowKey {
             code: error.code,
             resource: error.resource,
         })
+    }
+
+    /// This key with the name of its topic, if it has a topic id whose name is known by now.
+    fn with_latest_name(self, names: &NameTable) -> ErrorRowKey {
+        ErrorRowKey {
+            resource: self.resource.map(|resource| names.resolve_placeholder(resource)),
+            ..self
+        }
     }
 }
 
@@ -235,20 +243,32 @@ impl Table for ErrorTable {
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let names = &context.state.names;
-        let mut resources = self.errors.iter().filter_map(|(key, _)| key.resource);
-        // Merging copies all rows, and is only needed if a topic id has got its name.
-        if resources.all(|resource| names.resolve_placeholder(resource) == resource) {
-            return vec![self.errors.section(context)];
-        }
-
-        let mut rows = LinkedHashMap::<ErrorRowKey, ErrorRow>::new();
-        for (mut key, row) in self.errors.iter() {
-            key.resource = key.resource.map(|resource| names.resolve_placeholder(resource));
-            match rows.get_mut(&key) {
-                Some(earlier) => earlier.merge(row),
-                None => _ = rows.insert(key, ErrorRow { key, ..*row }),
+        let mut renamed = HashSet::default();
+        for (key, _) in self.errors.iter() {
+            let latest = key.with_latest_name(names);
+            if latest != key {
+                renamed.insert(latest);
             }
         }
-        vec![context.section::<ErrorRow>(rows.values(), self.errors.omitted())]
+
+        // There may be very many rows, so only those of the topic ids that have got their names are copied.
+        let mut merged = HashMap::<ErrorRowKey, ErrorRow>::default();
+        for (key, row) in self.errors.iter() {
+            let key = key.with_latest_name(names);
+            if renamed.contains(&key) {
+                let entry = merged.entry(key).and_modify(|earlier| earlier.merge(row));
+                entry.or_insert(ErrorRow { key, ..*row });
+            }
+        }
+
+        // A merged row takes the place of its first part.
+        let rows = self.errors.iter().filter_map(|(key, row)| {
+            let key = key.with_latest_name(names);
+            match merged.get(&key) {
+                Some(merged) => renamed.remove(&key).then_some(merged),
+                None => Some(row),
+            }
+        });
+        vec![context.section::<ErrorRow>(rows, self.errors.omitted())]
     }
 }

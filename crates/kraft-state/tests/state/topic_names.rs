@@ -63,6 +63,27 @@ fn errors_before_and_after_the_name_have_one_row_and_one_entry() {
 }
 
 #[test]
+fn merging_the_errors_of_a_topic_leaves_those_of_other_topics_alone() {
+    const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
+    let denied = PartitionData::default().with_error_code(TOPIC_AUTHORIZATION_FAILED);
+    let mut scenario = Scenario::new();
+    fetch_by_id(&mut scenario, 1, denied.clone());
+    let connection = scenario.connect(HOST_1);
+    for topic in ["payments", "orders", "payments"] {
+        let mut response = fetch_response(topic, Vec::new());
+        response.responses[0].partitions = vec![denied.clone()];
+        scenario.request(connection, 12, &FetchRequest::default());
+        scenario.respond(connection, &response);
+    }
+    name_topic(&mut scenario);
+    let errors = rows(&scenario, "errors", |_| true);
+    assert_eq!(
+        cells(&errors, &["Resource", "Responses"]),
+        ["orders-0 | 2", "payments-0 | 2"]
+    );
+}
+
+#[test]
 fn the_commits_by_name_and_the_fetches_by_id_are_one_partition() {
     let group = |scenario: &Scenario| cells(&rows(scenario, "groups", |_| true), &["Partitions", "Lag"]);
     let mut scenario = Scenario::new();
