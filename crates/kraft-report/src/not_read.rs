@@ -87,6 +87,7 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
     list.entries.extend(describe_oversized_messages(
         analysis.state().capture.coverage.oversized_messages,
     ));
+    list.entries.extend(describe_oversized_registrations(analysis.state()));
     list.add_missing_tcp();
     list.add_clock_faults();
     list.add_mixed_names();
@@ -213,6 +214,21 @@ pub fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -> Optio
              docs/reference/limits.md",
             limits::SHOWN_RECORD_BYTES >> 20
         ),
+    )?;
+    entry.reason = NotReadReason::Limit;
+    Some(entry)
+}
+
+/// The entry for the registrations that were only checked in part; `None` if there are none.
+fn describe_oversized_registrations(state: &State) -> Option<NotRead> {
+    let mut entry = describe_undecoded(
+        state.capture.coverage.oversized_registrations,
+        ["A BrokerRegistration request", "BrokerRegistration requests"],
+        &format!(
+            "had more than the limit of {} listeners, features or log directories, so the others were not checked",
+            limits::REGISTRATION_ENTRIES
+        ),
+        "Wireshark's packet details and kraftshark messages show them",
     )?;
     entry.reason = NotReadReason::Limit;
     Some(entry)

@@ -121,6 +121,9 @@ limits! {
         // The largest clusters have some hundreds, and each takes much memory.
         BROKERS: usize = 2_000, Count, "brokers", "the oldest are evicted";
         BROKER_PROCESSES: usize = 5_000, Count, "broker processes", "the oldest are evicted";
+        // A broker has a few listeners, seven features, and a directory for each disk.
+        REGISTRATION_ENTRIES: usize = 256, Count,
+            "the listeners, features and log directories of a broker, each", "the others are not checked";
         CLUSTERS: usize = 100, Count, "clusters in Metadata responses", "the oldest are evicted";
         UNCLEAN_ELECTIONS: usize = 20_000, Count, "partitions with an unclean election", "the oldest are evicted";
         SLOW_PERIODS: usize = 5_000, Count, "slow periods, and clients that are in one", "the oldest are evicted";

@@ -5,11 +5,11 @@ use kraft_protocol::decode::{decode, records};
 use kraft_protocol::schema::messages::{FETCH_SNAPSHOT_RESPONSE, LEADER_CHANGE_MESSAGE, VOTERS_RECORD};
 use kraft_protocol::schema::values::{self, enum_name};
 use kraft_protocol::schema::{self, MessageSpec};
-use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable, Timestamp};
+use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable, Timestamp, limits};
 use kraft_protocol::views::{Body, BrokerRegistrationChangeRecord};
 use smallvec::SmallVec;
 
-use super::registration::{Directories, MAX_DIRECTORIES, first_listener};
+use super::registration::{Directories, first_listener};
 
 /// The field with the end offset of a snapshot.
 const SNAPSHOT_END: FieldId = FETCH_SNAPSHOT_RESPONSE.id_of("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
@@ -255,7 +255,7 @@ fn read_body(view: StructView, names: &NameTable) -> Option<LogRecord> {
             epoch: record.broker_epoch()?,
             listener: first_listener(record.into(), names).unwrap_or(Endpoint::UNKNOWN),
             fenced: record.fenced()?,
-            directories: record.log_dirs().take(MAX_DIRECTORIES).collect(),
+            directories: record.log_dirs().take(limits::REGISTRATION_ENTRIES).collect(),
         },
         Body::BrokerRegistrationChangeRecord(record) => read_registration_change(record)?,
         Body::FenceBrokerRecord(record) => LogRecord::Fenced {

@@ -4,18 +4,13 @@ use std::sync::Arc;
 
 use kraft_protocol::bytes::{ByteRange, FoundValue};
 use kraft_protocol::schema::values::{SECURITY_PROTOCOLS, enum_name};
+use kraft_protocol::util::limits::REGISTRATION_ENTRIES;
 use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable};
 use kraft_protocol::views::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest, NodeListeners, View,
     broker_registration_request,
 };
 use smallvec::SmallVec;
-
-/// The maximum number of log directories that are stored per registration or heartbeat.
-pub(crate) const MAX_DIRECTORIES: usize = 64;
-
-/// The maximum number of features that are stored per registration. Kafka has seven.
-const MAX_FEATURES: usize = 64;
 
 /// The ids of a broker's log directories. Up to two need no allocation.
 pub(crate) type Directories = SmallVec<[u8; 16], 2>;
@@ -68,8 +63,14 @@ impl SupportedFeature {
 pub fn first_listeners(
     request: BrokerRegistrationRequest<'_>,
 ) -> impl Iterator<Item = broker_registration_request::Listener<'_>> {
-    const MAX_LISTENERS: usize = 256;
-    request.listeners().take(MAX_LISTENERS)
+    request.listeners().take(REGISTRATION_ENTRIES)
+}
+
+/// Whether a registration has more listeners, features or log directories than are stored and checked.
+pub(crate) fn has_unchecked_entries(request: BrokerRegistrationRequest) -> bool {
+    request.listeners().nth(REGISTRATION_ENTRIES).is_some()
+        || request.features().nth(REGISTRATION_ENTRIES).is_some()
+        || request.log_dirs().nth(REGISTRATION_ENTRIES).is_some()
 }
 
 /// The listeners of a registration whose security protocol does not exist: its id, and the bytes of that id.
@@ -101,7 +102,7 @@ pub struct Registration {
     pub(crate) has_rack: bool,
     /// The log directories.
     pub directories: Directories,
-    /// The supported features, up to `MAX_FEATURES`.
+    /// The supported features, up to [`REGISTRATION_ENTRIES`].
     pub features: Arc<[SupportedFeature]>,
     /// The id of the first unknown security protocol among the listeners.
     pub unknown_protocol: Option<i64>,
@@ -114,7 +115,7 @@ pub struct Registration {
 impl Registration {
     /// Whether the broker is known not to list a feature.
     pub fn lacks_feature(&self, name: Name) -> bool {
-        let has_whole_list = self.is_complete && self.features.len() < MAX_FEATURES;
+        let has_whole_list = self.is_complete && self.features.len() < REGISTRATION_ENTRIES;
         has_whole_list && self.features.iter().all(|feature| feature.name != name)
     }
 
@@ -133,9 +134,9 @@ impl Registration {
         }
         let incarnation = request.incarnation_id()?;
         let listener = first_listener(request.into(), names).unwrap_or(Endpoint::UNKNOWN);
-        let directories = request.log_dirs().take(MAX_DIRECTORIES);
+        let directories = request.log_dirs().take(REGISTRATION_ENTRIES);
         let mut features = SmallVec::<_, 8>::new();
-        for listed in request.features().take(MAX_FEATURES) {
+        for listed in request.features().take(REGISTRATION_ENTRIES) {
             if let Some(feature) = SupportedFeature::read(listed, names) {
                 features.push(feature);
             }
@@ -192,7 +193,7 @@ impl HeartbeatRequest {
 
 /// The offline log directories in a BrokerHeartbeat request, each with its bytes in the PDU.
 pub fn offline_directories(request: BrokerHeartbeatRequest<'_>) -> impl Iterator<Item = ([u8; 16], ByteRange)> {
-    let directories = request.offline_log_dirs().fields().take(MAX_DIRECTORIES);
+    let directories = request.offline_log_dirs().fields().take(REGISTRATION_ENTRIES);
     directories.filter_map(|directory| Some((directory.uuid()?, directory.range())))
 }
 

@@ -9,8 +9,10 @@ use kraft_protocol::views::{AnyMessage, BrokerRegistrationRequest, BrokerRegistr
 
 use super::quorum::record_supported_level;
 use crate::facts::{
-    Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, first_listeners, offline_directories,
+    Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, first_listeners, has_unchecked_entries,
+    offline_directories,
 };
+use crate::model::capture::coverage::count_with_example;
 use crate::model::cluster::broker::{
     AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, RegistrationAttempt,
 };
@@ -47,7 +49,15 @@ pub(super) fn on_registration_request(facts: &Facts, registration: Option<&Regis
     let Some(broker_id) = broker_id else { return };
     let claimed = state.cluster_of_log(facts.connection);
     let node = state.node_in(claimed, broker_id);
-    record_listeners(facts, node, state);
+    if let Some(request) = facts.message.cast::<BrokerRegistrationRequest>() {
+        record_listeners(facts, request, node, state);
+        if has_unchecked_entries(request) {
+            count_with_example(
+                &mut state.capture.coverage.oversized_registrations,
+                facts.pdu_ref().frame,
+            );
+        }
+    }
     record_supported_level(facts, claimed, broker_id, state);
 
     let cluster = state
@@ -69,10 +79,7 @@ pub(super) fn on_registration_request(facts: &Facts, registration: Option<&Regis
     }
 }
 
-fn record_listeners(facts: &Facts, broker: NodeId, state: &mut State) {
-    let Some(request) = facts.message.cast::<BrokerRegistrationRequest>() else {
-        return;
-    };
+fn record_listeners(facts: &Facts, request: BrokerRegistrationRequest, broker: NodeId, state: &mut State) {
     for listener in first_listeners(request) {
         if let (Some(host), Some(port)) = (listener.host(), listener.port()) {
             state
@@ -87,16 +94,16 @@ fn record_listeners(facts: &Facts, broker: NodeId, state: &mut State) {
                 };
                 state.cluster.listeners.record(Endpoint { host, port }, owner);
             }
-
-            /// The IP address of a listener's host. Localhost is only that of the capture if the registration `is_local`.
-            fn address_of(host: &[u8], is_local: bool) -> Option<IpAddr> {
-                if is_loopback(host) {
-                    return is_local.then_some(Ipv4Addr::LOCALHOST.into());
-                }
-                std::str::from_utf8(host).ok()?.parse().ok()
-            }
         }
     }
+}
+
+/// The IP address of a listener's host. Localhost is only that of the capture if the registration `is_local`.
+fn address_of(host: &[u8], is_local: bool) -> Option<IpAddr> {
+    if is_loopback(host) {
+        return is_local.then_some(Ipv4Addr::LOCALHOST.into());
+    }
+    std::str::from_utf8(host).ok()?.parse().ok()
 }
 
 /// Records a registration request as the broker's last attempt.

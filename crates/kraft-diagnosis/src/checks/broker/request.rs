@@ -5,12 +5,12 @@
 
 use kraft_protocol::bytes::{ByteRange, FoundValue};
 use kraft_protocol::schema::METADATA_VERSION;
-use kraft_protocol::util::{Direction, Endpoint, PduId};
+use kraft_protocol::util::{Direction, Endpoint, PduId, limits};
 use kraft_protocol::views::BrokerRegistrationRequest;
 use kraft_state::Cluster;
 use kraft_state::facts::{Facts, MessageContent, RegistrationOrigin};
 
-use super::duplicates::{COMPARED, for_duplicates};
+use super::duplicates::for_duplicates;
 use super::features::{finalized_levels, registration, unsupported_levels};
 use crate::checks::context::Context;
 use crate::{Argument, Evidence, LIKELY, Recorder, Sentence, rules, say};
@@ -179,7 +179,7 @@ fn reserved_log_dir(context: &Context, request: BrokerRegistrationRequest, out: 
 }
 
 fn directories(request: BrokerRegistrationRequest<'_>) -> impl Iterator<Item = (FoundValue<'_>, [u8; 16])> + Clone {
-    let fields = request.log_dirs().fields().take(COMPARED);
+    let fields = request.log_dirs().fields().take(limits::REGISTRATION_ENTRIES);
     fields.filter_map(|found| Some((found, found.uuid()?)))
 }
 

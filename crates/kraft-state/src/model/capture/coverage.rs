@@ -25,6 +25,8 @@ pub struct Coverage {
     pub reassembly: Reassembly,
     /// The number of messages of which the analysis lacks a part because of a limit, and the frame of the first one.
     pub oversized_messages: Option<(u64, u32)>,
+    /// The number of BrokerRegistration requests with more entries than are checked, and the frame of the first one.
+    pub oversized_registrations: Option<(u64, u32)>,
 
     /// The number of segments that were captured after their acknowledgment, and the frame of the first one.
     pub late_segments: Option<(u64, u32)>,

@@ -1,8 +1,12 @@
 //! Tests `kraft_diagnosis::checks::broker::listeners`.
 
+use kafka_protocol::messages::BrokerRegistrationRequest;
+use kraft_protocol::util::limits::REGISTRATION_ENTRIES;
+use kraft_report::{NotReadReason, Verdict};
+use kraft_testing::reports::{problem_rules, report};
 use kraft_testing::scenario::{CONTROLLER, HOST_1, Scenario};
-use kraft_testing::scenes::broker::{REGISTRATION_VERSION, send_registration};
-use kraft_testing::scenes::messages::{listener, registration};
+use kraft_testing::scenes::broker::{REGISTRATION_VERSION, register_broker, send_registration};
+use kraft_testing::scenes::messages::{directory, feature, listener, registration};
 
 use crate::checks::pair::Pair;
 
@@ -64,6 +68,53 @@ pub(super) const PAIRS: &[Pair] = &[
         text: "Security protocol 4 does not exist: the controller responds with UNKNOWN_SERVER_ERROR (-1) and resigns",
     },
 ];
+
+#[test]
+fn the_last_entries_within_the_limit_are_checked() {
+    let mut request = registration_with([REGISTRATION_ENTRIES; 3]);
+    assert_eq!(report(&registered(&request)).not_read, []);
+
+    request.listeners[REGISTRATION_ENTRIES - 1].port = 0;
+    assert_eq!(problem_rules(&registered(&request)), ["port_zero"]);
+}
+
+#[test]
+fn entries_beyond_the_limit_make_the_report_incomplete() {
+    const TOO_MANY: usize = REGISTRATION_ENTRIES + 1;
+    for counts in [[TOO_MANY, 2, 1], [1, TOO_MANY, 1], [1, 2, TOO_MANY]] {
+        let report = report(&registered(&registration_with(counts)));
+        assert_eq!(report.verdict, Verdict::Incomplete, "{report}");
+        let [entry] = &report.not_read[..] else {
+            panic!("{report}")
+        };
+        assert_eq!((entry.reason, entry.count), (NotReadReason::Limit, 1));
+        assert_eq!(
+            entry.text.to_string(),
+            "A BrokerRegistration request in frame 1 had more than the limit of 256 listeners, features or log \
+             directories, so the others were not checked"
+        );
+    }
+}
+
+/// A valid registration with this many listeners, features and log directories.
+fn registration_with([listeners, features, directories]: [usize; 3]) -> BrokerRegistrationRequest {
+    let mut request = registration(1);
+    for index in request.listeners.len()..listeners {
+        let name = format!("LISTENER_{index}");
+        request.listeners.push(listener("", "broker-1").with_name(name.into()));
+    }
+    for index in request.features.len()..features {
+        let name = format!("feature.{index}");
+        request.features.push(feature("", 0, 1).with_name(name.into()));
+    }
+    request.with_log_dirs((1..=directories as i32).map(directory).collect())
+}
+
+fn registered(request: &BrokerRegistrationRequest) -> Scenario {
+    let mut scenario = Scenario::new();
+    register_broker(&mut scenario, request, 100);
+    scenario
+}
 
 fn register_host(scenario: &mut Scenario, client: u64, host: &'static str) {
     let connection = scenario.connect(client);
