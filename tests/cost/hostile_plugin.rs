@@ -4,7 +4,9 @@
 //! much memory, so the default sample includes it.
 
 use kraft_testing::corpus::sample;
-use kraft_testing::worst_cases::{ALL, FULL_LAST_FRAME, LONG_TOPIC_NAME, RECORDS, SIZE, TREES, TrafficWriter};
+use kraft_testing::worst_cases::{
+    ALL, COMPRESSIBLE_TEXT, FULL_LAST_FRAME, LONG_TOPIC_NAME, RECORDS, SIZE, TREES, TrafficWriter,
+};
 use serde_json::json;
 
 use crate::harness::instructions::{INSTRUCTION_COUNTER, instructions_in, require_instruction_counter};
@@ -79,6 +81,21 @@ fn no_hostile_records_exceed_the_memory_bound_under_a_filter_or_in_an_export() {
             );
         }
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn hostile_text_takes_no_more_memory_under_a_filter_than_the_manual_says() {
+    /// 1.3 GB, in KiB.
+    const MAX_MEMORY_WITH_TEXT: u64 = 1_300_000_000 >> 10;
+    let file = tshark().write("hostile-text.pcap", &TrafficWriter::capture(COMPRESSIBLE_TEXT.write));
+    let arguments = ["-n", "-r", &file, "-Y", "kraft.record.value contains \"aaa\""];
+    assert_eq!(tshark().run(&arguments).lines().count(), 1);
+
+    let baseline = baseline_memory(tshark(), &["-n", "-r", &file, "-c", "1"]);
+    let added = tshark().peak_memory(&arguments).saturating_sub(baseline);
+    println!("{added:6} KiB: {}", COMPRESSIBLE_TEXT.description);
+    assert!(added <= MAX_MEMORY_WITH_TEXT, "{} MB", added >> 10);
 }
 
 #[test]

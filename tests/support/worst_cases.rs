@@ -384,6 +384,11 @@ pub const RECORDS: &[WorstCase] = &[
     }),
 ];
 
+/// A filter on values needs more memory for text than for bytes, because Wireshark gets the text as a further copy.
+pub const COMPRESSIBLE_TEXT: WorstCase = worst_case("partitions that become 16 MB of text each", |traffic| {
+    traffic.consume_from_many_partitions("t", &repeated_record(&record(0, &vec![b'a'; 1_000_000]), 16));
+});
+
 /// A batch in zstd that has the same record `count` times.
 fn repeated_record(record: &[u8], count: usize) -> Vec<u8> {
     batch_with_payload(0, 4, count as i32, &Framing::Zstd.compress(&record.repeat(count)))
