@@ -51,13 +51,31 @@ pub(crate) fn is_sensitive(resource_type: Option<i64>, name: &[u8]) -> bool {
 /// Whether a name or a value has a URL with credentials, or something like `password=`, as it does after a typo in a list of
 /// configs.
 pub(crate) fn assigns_secret(text: &[u8]) -> bool {
-    text.rsplit(|byte| *byte == b'=').skip(1).any(suggests_secret) || has_url_with_credentials(text)
+    text.rsplit(|byte| *byte == b'=').skip(1).any(suggests_secret)
+        || has_url_with_credentials(text)
+        // A comma may separate the items of a list, or be part of a password.
+        || starts_with_credentials(text)
+        || text.split(|byte| *byte == b',').any(starts_with_credentials)
 }
 
 /// Whether a text has something like `https://user:password@host`. A token may stand there without a user, and people do not
 /// escape the slashes and commas in a password, so any `@` after the scheme counts.
 fn has_url_with_credentials(text: &[u8]) -> bool {
     memchr::memmem::find(text, b"://").is_some_and(|at| text[at..].contains(&b'@'))
+}
+
+/// Whether a text has credentials before its first `@`, as addresses without `://` do: `user:password@host`, or Oracle's
+/// `jdbc:oracle:thin:user/password@host`.
+fn starts_with_credentials(text: &[u8]) -> bool {
+    /// Kafka's principals and their mapping rules have the same shape, with a Kerberos realm after the `@`.
+    const KAFKA_PREFIXES: [&[u8]; 2] = [b"User:", b"RULE:"];
+
+    let Some(at) = memchr::memchr(b'@', text) else {
+        return false;
+    };
+    let before = text[..at].trim_ascii_start();
+    let is_kafka_syntax = KAFKA_PREFIXES.iter().any(|prefix| before.starts_with(prefix));
+    !is_kafka_syntax && memchr::memchr2(b':', b'/', before).is_some()
 }
 
 /// The broker config that `listener.name.LISTENER.CONFIG` overrides for one listener; any other name is returned as it
@@ -151,10 +169,22 @@ mod tests {
             "https://svc:pw@idp/keys",
             "a://x,b://token@host",
             "s3://id:p/w,d@bucket",
+            "jdbc:oracle:thin:scott/pw@db:1521/x",
+            "jdbc:oracle:thin:scott/p,w@//db:1521/x",
+            "scott/pw@db",
+            "app:pw@tcp(db:3306)/shop",
+            "ops@example.com, app:pw@mq:5672",
         ] {
             assert!(assigns_secret(text.as_bytes()), "{text}");
         }
-        for text in ["https://idp:8443/keys", "1@controller-1:9093", "PLAINTEXT://:9092"] {
+        for text in [
+            "https://idp:8443/keys",
+            "1@controller-1:9093,2@controller-2:9093",
+            "PLAINTEXT://:9092",
+            "ops@example.com",
+            "User:ann@EXAMPLE.COM;User:bob@EXAMPLE.COM",
+            "RULE:[1:$1@$0](.*@EXAMPLE.COM)s/@.*//, RULE:[2:$1@$0],DEFAULT",
+        ] {
             assert!(!assigns_secret(text.as_bytes()), "{text}");
         }
     }
