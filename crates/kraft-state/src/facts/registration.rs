@@ -108,15 +108,14 @@ pub struct Registration {
     pub unknown_protocol: Option<i64>,
     /// Whether the broker is migrating from ZooKeeper (KIP-866).
     pub is_migrating: bool,
-    /// Whether the request was decoded completely.
+    /// Whether the request was decoded completely, and all its entries are stored.
     pub is_complete: bool,
 }
 
 impl Registration {
     /// Whether the broker is known not to list a feature.
     pub fn lacks_feature(&self, name: Name) -> bool {
-        let has_whole_list = self.is_complete && self.features.len() < REGISTRATION_ENTRIES;
-        has_whole_list && self.features.iter().all(|feature| feature.name != name)
+        self.is_complete && self.features.iter().all(|feature| feature.name != name)
     }
 
     /// Reads a request from the host `sender`. Returns `None` if the capture ends before the incarnation id.
@@ -155,7 +154,7 @@ impl Registration {
             features: features[..].into(),
             unknown_protocol: unknown_security_protocols(request).next().map(|(id, _)| id),
             is_migrating: request.is_migrating_zk_broker() == Some(true),
-            is_complete,
+            is_complete: is_complete && !has_unchecked_entries(request),
         })
     }
 }

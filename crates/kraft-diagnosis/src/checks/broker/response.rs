@@ -416,7 +416,7 @@ fn invalid(context: &Context) -> Finding {
     }
     let Some((request, registration)) = waiting(context).filter(|(_, registration)| registration.is_complete) else {
         let cause = say!("A log directory is missing, reserved, listed twice or registered by another broker");
-        return find(None, cause.symptom(), "The request was not captured in full");
+        return find(None, cause.symptom(), "The request was not read in full");
     };
 
     if facts.version < WITH_LOG_DIRS && !registration.is_migrating {

@@ -5,8 +5,8 @@ use kraft_protocol::util::limits::REGISTRATION_ENTRIES;
 use kraft_report::{NotReadReason, Verdict};
 use kraft_testing::reports::{problem_rules, report};
 use kraft_testing::scenario::{CONTROLLER, HOST_1, Scenario};
-use kraft_testing::scenes::broker::{REGISTRATION_VERSION, register_broker, send_registration};
-use kraft_testing::scenes::messages::{directory, feature, listener, registration};
+use kraft_testing::scenes::broker::{REGISTRATION_VERSION, exchange_registration, register_broker, send_registration};
+use kraft_testing::scenes::messages::{directory, feature, listener, registration, rejected};
 
 use crate::checks::pair::Pair;
 
@@ -94,6 +94,18 @@ fn entries_beyond_the_limit_make_the_report_incomplete() {
              directories, so the others were not checked"
         );
     }
+}
+
+#[test]
+fn no_cause_is_guessed_if_the_unchecked_entries_may_explain_a_rejection() {
+    const INVALID_REGISTRATION: i16 = 119;
+    let mut request = registration_with([1, 2, REGISTRATION_ENTRIES]);
+    request.log_dirs.push(directory(1));
+    let mut scenario = Scenario::new();
+    exchange_registration(&mut scenario, &request, &rejected(INVALID_REGISTRATION));
+    let text = report(&scenario).to_string();
+    assert!(text.contains("The request was not read in full"), "{text}");
+    assert!(!text.contains("Likely cause"), "{text}");
 }
 
 /// A valid registration with this many listeners, features and log directories.

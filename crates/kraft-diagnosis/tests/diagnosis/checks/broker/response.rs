@@ -378,7 +378,7 @@ fn log_directories_that_were_not_captured_are_not_called_missing() {
     });
     scenario.respond(connection, &rejected(119));
     let text = last_finding_text(&scenario, "invalid_registration");
-    assert!(text.contains("was not captured in full"), "{text}");
+    assert!(text.contains("was not read in full"), "{text}");
 }
 
 // A rejected registration is only attributed to causes that Kafka's ClusterControlManager has.
