@@ -1,11 +1,15 @@
-//! Tests that in tshark, too, a reset before the handshake does not close the connection that follows.
+//! Tests that in tshark, too, a reset does not close a connection that goes on, or one that follows.
 
-use kraft::Report;
+use std::time::Duration;
+
+use kraft::{Report, Verdict};
 use kraft_testing::accidents::substance;
+use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{in_parallel, name, sample};
 use kraft_testing::files::in_repository;
 use kraft_testing::frames::{Frame, frames_in, pcap, pcap_files};
 use kraft_testing::openings::{Opening, with_opening};
+use kraft_testing::produce;
 use kraft_testing::recordings::{problem_rules, read_capture};
 
 use super::report::read;
@@ -22,6 +26,38 @@ fn linux_reuses_a_port_that_the_server_still_knows() {
     assert_eq!(problem_rules(&denied), ["access_denied"], "{denied}");
     let healthy = report_of_case("captures/verdicts/reused-port-in-time-wait.pcap");
     assert_eq!(healthy.capture.records_produced, Some(14), "{healthy}");
+}
+
+#[test]
+fn a_reset_ahead_of_the_stream_hides_no_message() {
+    let mut writer = CaptureWriter::new();
+    let mut port = 40_000;
+    for resetter in [End::Client, End::Server] {
+        for ahead in [100, 30_000, 1 << 30] {
+            port += 1;
+            let mut connection = writer.open(port, 9092);
+            for id in 0..5 {
+                if id == 1 {
+                    writer.stray_reset(&connection, resetter, ahead);
+                }
+                let offset = i64::from(port) * 5 + i64::from(id);
+                writer.send(&mut connection, End::Client, &produce::request(9, id, "web", 10));
+                writer.send(&mut connection, End::Server, &produce::result(9, id, 0, offset));
+                // Without a pause, Wireshark would call the next segments out of order, and not retransmitted.
+                writer.pause(Duration::from_millis(100));
+            }
+        }
+    }
+    let file = tshark().write("stray-resets.pcap", &writer.finish());
+    for passes in ["-n", "-2n"] {
+        assert_eq!(tshark().run(&[passes, "-r", &file, "-Y", "kraft"]).lines().count(), 60);
+        let report = read(&[passes, "-r", &file, "-z", "kraft,json"]);
+        assert_eq!(
+            (report.verdict, report.capture.records_produced),
+            (Verdict::Ok, Some(30)),
+            "{report}"
+        );
+    }
 }
 
 #[test]

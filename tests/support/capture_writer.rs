@@ -125,6 +125,12 @@ impl CaptureWriter {
         self.write_packet(connection, from, connection.next_seq[from as usize], &[], Flag::Rst);
     }
 
+    /// Sends an RST whose sequence number lies `ahead` of the stream, as a firewall may.
+    pub fn stray_reset(&mut self, connection: &Connection, from: End, ahead: u32) {
+        let sequence = connection.next_seq[from as usize].wrapping_add(ahead);
+        self.write_packet(connection, from, sequence, &[], Flag::Rst);
+    }
+
     /// Writes a refused connection attempt: a SYN, followed by an RST from the server.
     pub fn refuse(&mut self, client: u16, server: u16) {
         self.refuse_between(DEFAULT_HOSTS, client, server);

@@ -15,6 +15,7 @@
 #define SOURCE_PORT_AT 0
 #define DESTINATION_PORT_AT 2
 #define SEQUENCE_AT 4
+#define FLAGS_AT 12 /* together with the length of the header */
 
 /* The layer numbers that are reserved for each delivery. */
 #define LAYERS_PER_DELIVERY 16
@@ -61,6 +62,13 @@ conversation_of(tvbuff_t *tvb, const packet_info *pinfo)
 {
     return find_conversation(pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP, tvb_get_ntohs(tvb, SOURCE_PORT_AT),
         tvb_get_ntohs(tvb, DESTINATION_PORT_AT), 0);
+}
+
+/* What TCP, whose dissector is `handle`, knows of a conversation; NULL if it knows nothing, or if that is NULL. */
+static struct tcp_analysis *
+tcp_analysis_of(const conversation_t *conversation, dissector_handle_t handle)
+{
+    return conversation ? conversation_get_proto_data(conversation, dissector_handle_get_protocol_index(handle)) : NULL;
 }
 
 /* A sequence number of the wire, as TCP's reassembly counts it. */
@@ -193,8 +201,7 @@ dissect_reordered(reordered_segment *segment, dissector_handle_t handle, tvbuff_
     proto_tree *tree, void *data)
 {
     conversation_t *conversation = conversation_of(tvb, pinfo);
-    struct tcp_analysis *tcp =
-        conversation ? conversation_get_proto_data(conversation, dissector_handle_get_protocol_index(handle)) : NULL;
+    struct tcp_analysis *tcp = tcp_analysis_of(conversation, handle);
     kraft_delivery *delivery;
 
     if (tcp && segment->replaces_payload)
@@ -244,9 +251,8 @@ find_segment(tvbuff_t *tvb, packet_info *pinfo)
     return segment->sequence == tvb_get_ntohl(tvb, SEQUENCE_AT) ? segment : NULL;
 }
 
-/* Calls TCP, whose dissector is `handle`, for a segment. `hint` is empty in later passes. */
-int
-kraft_call_tcp(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
+static int
+dissect_segment(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
     void *data)
 {
     reordered_segment *segment = NULL;
@@ -259,4 +265,43 @@ kraft_call_tcp(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, pa
         return call_dissector_only(handle, tvb, pinfo, tree, data);
     dissect_reordered(segment, handle, tvb, pinfo, tree, data);
     return tvb_captured_length(tvb);
+}
+
+/*
+ * Dissects an RST in the first pass, and keeps it from moving the sequence number that TCP expects on a Kafka connection.
+ * A receiver ignores an RST that lies ahead of the stream (RFC 5961, section 3.2), but TCP would take all data up to there
+ * for retransmissions, and drop it.
+ */
+static int
+dissect_reset(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
+    void *data)
+{
+    conversation_t *conversation = conversation_of(tvb, pinfo);
+    const struct tcp_analysis *tcp = tcp_analysis_of(conversation, handle);
+    /* Both are NULL if the preference tcp.analyze_sequence_numbers is off. */
+    tcp_analyze_seq_flow_info_t *flow1 = tcp ? tcp->flow1.tcp_analyze_seq_info : NULL;
+    tcp_analyze_seq_flow_info_t *flow2 = tcp ? tcp->flow2.tcp_analyze_seq_info : NULL;
+
+    if (!flow1 || !flow2 || !conversation_get_proto_data(conversation, proto_kraft))
+        return dissect_segment(handle, hint, tvb, pinfo, tree, data);
+
+    const guint32 next_of_flow1 = flow1->nextseq;
+    const guint32 next_of_flow2 = flow2->nextseq;
+    const int length = dissect_segment(handle, hint, tvb, pinfo, tree, data);
+
+    flow1->nextseq = next_of_flow1;
+    flow2->nextseq = next_of_flow2;
+    return length;
+}
+
+/* Calls TCP, whose dissector is `handle`, for a segment. `hint` is empty in later passes. */
+int
+kraft_call_tcp(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
+    void *data)
+{
+    const gboolean has_flags = tvb_captured_length(tvb) >= FLAGS_AT + sizeof(guint16);
+
+    if (!PINFO_FD_VISITED(pinfo) && has_flags && (tvb_get_ntohs(tvb, FLAGS_AT) & TH_RST))
+        return dissect_reset(handle, hint, tvb, pinfo, tree, data);
+    return dissect_segment(handle, hint, tvb, pinfo, tree, data);
 }
