@@ -81,19 +81,21 @@ pub fn heartbeat(group: &str) -> ExchangeBodies {
 
 /// Sends a request with this client id, and its response.
 pub fn exchange(capture: &mut CaptureWriter, connection: &mut Connection, client: &str, bodies: &ExchangeBodies) {
-    let id = [0, 0, 0, bodies.key];
-    let request = [
-        &[0, bodies.key, 0, bodies.version][..],
-        &id,
-        &string(client),
-        &bodies.request,
-    ]
-    .concat();
-    let response = [&id[..], &bodies.response].concat();
-    for (sender, message) in [(End::Client, request), (End::Server, response)] {
-        for segment in with_size_prefix(message).chunks(60_000) {
-            capture.send(connection, sender, segment);
-        }
+    send_request(capture, connection, client, bodies);
+    let response = [&[0, 0, 0, bodies.key][..], &bodies.response].concat();
+    send_message(capture, connection, End::Server, response);
+}
+
+/// Sends only the request of an exchange.
+pub fn send_request(capture: &mut CaptureWriter, connection: &mut Connection, client: &str, bodies: &ExchangeBodies) {
+    let header = [0, bodies.key, 0, bodies.version, 0, 0, 0, bodies.key];
+    let request = [&header[..], &string(client), &bodies.request].concat();
+    send_message(capture, connection, End::Client, request);
+}
+
+fn send_message(capture: &mut CaptureWriter, connection: &mut Connection, sender: End, message: Vec<u8>) {
+    for segment in with_size_prefix(message).chunks(60_000) {
+        capture.send(connection, sender, segment);
     }
 }
 

@@ -86,6 +86,8 @@ circumstances! {
     FewAttempts, "few_attempts", Warning;
     /// The capture has no Kafka message that confirms the role of the server.
     Unidentified, "unidentified", Warning;
+    /// The capture of the client may have ended, and have been merged with a longer one of its server.
+    MayBeMerged, "may_be_merged", Warning;
 
     /// The client has gone on working without another attempt, and the server has served others.
     NotRepeated, "not_repeated", LastSeen;

@@ -11,6 +11,7 @@ mod connect;
 mod encrypted;
 mod foreign;
 mod hangs;
+mod last_traffic;
 mod path;
 mod relevance;
 mod security;

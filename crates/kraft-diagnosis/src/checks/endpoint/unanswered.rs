@@ -1,5 +1,8 @@
 //! A server responds late or not at all, or its client does not wait for the response.
 
+use std::cell::LazyCell;
+use std::ops::Deref;
+
 use kraft_net::{Exchange, Framer, LOSS_TIMEOUT};
 use kraft_protocol::util::{Endpoint, FindingId, FrameRef, PduRef, TimeDelta};
 use kraft_state::facts::{ClientKey, RequestInfo};
@@ -10,6 +13,7 @@ use kraft_state::{Awaited, Connection, Occurrences, PendingRequest, SaslTurn, St
 
 use super::connect::CONTROLLER_UNREACHABLE;
 use super::encrypted;
+use super::last_traffic::LastTraffic;
 use super::path::{MTU_BLACK_HOLE, REQUEST_LOST};
 use super::step::{Ending, FailedStep, Step};
 use super::waiting::{awaits_ack_since, given_up, is_response_under_way, request_of_client, why_late};
@@ -28,7 +32,9 @@ rules! {
     problem REQUEST_TIMEOUT = "request_timeout", "Client gives up on a request whose response is late", consequence;
     /// Fires when the oldest request on an open connection is long overdue at the end of the capture, beyond any long
     /// poll or throttle time. Requests that wait for a rebalance, and connections on which the capture may have missed
-    /// the response, do not count.
+    /// the response, do not count. A long poll counts as long as the capture has requests of its client, or packets between
+    /// the same two hosts. If it only has other traffic of the server, the entry is at most a warning, because the file may have been
+    /// merged with a longer capture.
     problem NO_RESPONSE = "no_response", "Request has no response at the end of the capture", outage;
     /// Fires when a client on an undecrypted TLS connection gives up waiting for its first response,
     /// or sends again or reconnects after a request has long gone unanswered. Requests and responses are
@@ -148,8 +154,10 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
 
 /// Adds the requests that have no response.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+    // Only an overdue long poll needs this.
+    let last_traffic = LazyCell::new(|| LastTraffic::of(state));
     for connection in state.connections() {
-        missing_response(connection, state, out);
+        missing_response(connection, &last_traffic, state, out);
     }
 }
 
@@ -430,7 +438,12 @@ pub fn outstanding_request(connection: &Connection) -> Option<&Exchange<PendingR
 }
 
 /// Records the oldest request of a connection, if it is overdue.
-fn missing_response(connection: &Connection, state: &State, out: &mut Finalizer) -> Option<()> {
+fn missing_response(
+    connection: &Connection,
+    last_traffic: &impl Deref<Target = LastTraffic>,
+    state: &State,
+    out: &mut Finalizer,
+) -> Option<()> {
     let request = outstanding_request(connection)?;
     let sent = state.capture.pdus.pdu_ref(request.request)?;
     let side = connection.client?;
@@ -441,17 +454,18 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Finalizer)
         return None;
     }
 
-    // The capture of a consumer always ends during a long poll, and may have been merged with a longer capture. So a
-    // long poll only counts as waiting until the client's last request on any connection.
     let is_retransmitted = state.awaited_on(connection, request.sent_at) == Some(Awaited::Ack);
     let allowed = connection.fetch.max_wait_of(api);
-    let mut until = state.observed_until(connection);
-    if allowed > TimeDelta::ZERO && !is_retransmitted {
-        let activities = state.connections_of(client).filter_map(|other| other.usage.activity);
-        until = until.min(activities.map(|activity| activity.last_request_at).max()?);
-    }
     let start = readable(sent, connection);
-    let overdue = state.capture.clock.observed_time(start.time, until) - allowed;
+    let overdue_at = |time| state.capture.clock.observed_time(start.time, time) - allowed;
+    let mut until = state.observed_until(connection);
+    let mut may_be_merged = false;
+    if allowed > TimeDelta::ZERO && !is_retransmitted && overdue_at(until) >= STALE {
+        let of_client = last_traffic.of_client(client, server, state)?;
+        until = until.min(last_traffic.of_server(server).unwrap_or(of_client).max(of_client));
+        may_be_merged = of_client < until && overdue_at(of_client) < MIN_OUTAGE_TIME;
+    }
+    let overdue = overdue_at(until);
     if overdue < STALE {
         return None;
     }
@@ -465,35 +479,38 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Finalizer)
     );
     let remedy = if is_retransmitted {
         "TCP retransmits it without getting an ACK: check the host, and firewalls in between"
+    } else if may_be_merged {
+        "If this file was merged from captures that ended at different times, run kraftshark on the separate files. \
+         Otherwise, check the network between the hosts, and the server log"
     } else {
         why_late(request)
     };
-    // A long poll has named its own deadline. Other requests may wait for replicas until they time out.
-    let patience = if allowed > TimeDelta::ZERO {
-        MIN_OUTAGE_TIME
-    } else {
-        RESPONSE_TIMEOUT
-    };
-    let is_doubtful = overdue < patience || state.may_lack_end_after(sent.frame_ref());
+    let is_doubtful = overdue < patience(allowed) || state.may_lack_end_after(sent.frame_ref());
     let mut failure = Failure::new(&NO_RESPONSE, start)
         .saying(text, remedy)
         .of(Detail::Server(server))
         .lasting(Persistence::Held)
+        .given_if(may_be_merged, Circumstance::MayBeMerged)
         .given_if(is_doubtful && !is_retransmitted, Circumstance::Inconclusive);
     if is_retransmitted {
         failure = failure.outcome(ConnectionOutcome::NoResponse);
     }
     let mut episode = out.failure(Component::Client(client, Some(api)), failure);
     episode.explained_by(connection.validation.fatal_violation);
-    episode.inherit(
-        Component::Endpoint {
-            client_host: client.host,
-            server,
-        },
-        Detail::Whole,
-        any_of(&CAUSES_OF_SILENCE),
-    );
+    let client_host = client.host;
+    let path = Component::Endpoint { client_host, server };
+    episode.inherit(path, Detail::Whole, any_of(&CAUSES_OF_SILENCE));
     Some(())
+}
+
+/// How long a request may be overdue before that is conclusive. `allowed` is the wait that it has asked for.
+fn patience(allowed: TimeDelta) -> TimeDelta {
+    // A long poll has named its own deadline. Other requests may wait for replicas until they time out.
+    if allowed > TimeDelta::ZERO {
+        MIN_OUTAGE_TIME
+    } else {
+        RESPONSE_TIMEOUT
+    }
 }
 
 /// Whether a client has given a connection up without closing it, and has been served on a new one.

@@ -10,6 +10,7 @@ use kafka_protocol::protocol::Request;
 use kraft_net::seen;
 use kraft_report::Verdict;
 use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::crowds;
 use kraft_testing::frames::frames_in;
 use kraft_testing::produce::framed;
 use kraft_testing::produce_v3::{request, response};
@@ -263,6 +264,56 @@ fn a_long_poll_that_is_20_s_overdue_is_a_problem() {
         let report = report_of_frames(&frames[..count]);
         assert_eq!(listed_rules(&report), [(section, "no_response")], "{report}");
     }
+}
+
+/// A consumer without a group on host 1 gets no response from host 2. For a minute, a producer works between `other_hosts`.
+/// Without them, the capture only has a keep-alive of the consumer's connection.
+fn report_of_lone_fetch(other_hosts: Option<[u8; 2]>) -> kraft_report::Report {
+    let mut writer = CaptureWriter::new();
+    let fetch = crowds::fetch("orders", 1);
+    let mut consumer = writer.open_between([1, 2], 40_000, 9092);
+    crowds::exchange(&mut writer, &mut consumer, "reader", &fetch);
+    crowds::send_request(&mut writer, &mut consumer, "reader", &fetch);
+    writer.send(&mut consumer, End::Server, &[]);
+    if let Some(hosts) = other_hosts {
+        let mut producer = writer.open_between(hosts, 40_001, 9092);
+        for id in 0..60 {
+            writer.pause(Duration::from_secs(1));
+            writer.send(&mut producer, End::Client, &request(id));
+            writer.send(&mut producer, End::Server, &response(id, 0));
+            writer.send(&mut producer, End::Client, &[]);
+        }
+    } else {
+        writer.pause(Duration::from_secs(60));
+        writer.send(&mut consumer, End::Client, &[]);
+        writer.send(&mut consumer, End::Server, &[]);
+    }
+    report_of_frames(&frames_in(&writer.finish()))
+}
+
+#[test]
+fn the_long_poll_of_a_silent_client_is_a_problem_while_the_capture_shows_both_hosts() {
+    for other_hosts in [None, Some([1, 2])] {
+        let report = report_of_lone_fetch(other_hosts);
+        assert_eq!(listed_rules(&report), [(Problems, "no_response")], "{report}");
+    }
+}
+
+#[test]
+fn a_long_poll_is_at_most_a_warning_if_the_file_may_have_been_merged_with_a_longer_capture() {
+    let of_same_server = report_of_lone_fetch(Some([3, 2]));
+    assert_eq!(
+        listed_rules(&of_same_server),
+        [(Warnings, "no_response")],
+        "{of_same_server}"
+    );
+    assert!(
+        of_same_server.to_string().contains("If this file was merged"),
+        "{of_same_server}"
+    );
+
+    let of_other_hosts = report_of_lone_fetch(Some([3, 4]));
+    assert_eq!(listed_rules(&of_other_hosts), [], "{of_other_hosts}");
 }
 
 #[test]
