@@ -306,7 +306,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: None,
         text: "A log directory is missing, reserved, listed twice or registered by another broker. The request was not \
-               captured in full",
+               read in full",
     },
     Pair {
         rule: "invalid_registration",
