@@ -50,9 +50,6 @@ unsafe extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -
         let plugin = session.plugin();
         // SAFETY: as the caller promises.
         let (header, payload) = unsafe { packet.tcp_segment() }?;
-        if plugin.analysis.ignores_segment(&header) && !plugin.reordering.has_hole(&header) {
-            return None;
-        }
         let mut hint = track_segment(&header, payload.captured, packet.frame_ref(), plugin);
         hint.resumes = plugin.analysis.resumes_kafka(&payload, &mut plugin.tape).into();
         hint.replaces_payload = plugin.reordering.replaces_payload().into();
@@ -87,9 +84,9 @@ unsafe extern "C" fn kraft_on_icmp_message(packet: *const sys::kraft_ip_packet) 
 fn track_segment(header: &TcpHeader, captured: &[u8], frame: FrameRef, plugin: &mut Plugin) -> sys::kraft_tcp_hint {
     let tracked = plugin.on_tcp_segment(header, captured, frame);
     plugin.analysis.survey_segment(captured);
-    let state = plugin.analysis.state();
-    let ports = &state.capture.ports;
-    let restarts = header.is_syn && tracked.analysis.revokes_reset && state.may_be_kafka_server(header.source);
+    let ports = &plugin.analysis.state().capture.ports;
+    // Any port may turn out to be Kafka's, and the first request comes too late for a new conversation.
+    let restarts = header.is_syn && tracked.analysis.revokes_reset;
     sys::kraft_tcp_hint {
         may_open: (header.is_syn && ports.may_be_server_port(header.destination.port())).into(),
         restarts: restarts.into(),

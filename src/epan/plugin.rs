@@ -166,7 +166,6 @@ impl Plugin {
     pub(super) fn run_batch(&mut self, batch: &Batch) {
         for input in &batch.inputs {
             catch_panic(|| match input {
-                QueuedInput::Header(header, _) if self.analysis.ignores_segment(header) => {}
                 QueuedInput::Header(header, frame) => {
                     self.on_tcp_segment(header, &[], *frame);
                     self.analysis.survey_segment(&[]);

@@ -262,6 +262,8 @@ fn without_the_analysis_a_tree_only_lacks_its_results() {
 
     let mut captures = sample(sample(every_capture(), 3), 0);
     captures.extend(["sasl-kafka-4.4.pcap", "log-kafka-4.4.pcap", "problem-duplicate-id.pcap"].map(bundled));
+    // Only an empty ACK shows that one of its responses is late.
+    captures.push(bundled("slow-loss-and-sync.pcap"));
     in_parallel(&captures, |capture| {
         let file = tshark().readable_copy(capture);
         let without = trees(&file, &["-o", ANALYSIS_OFF]);

@@ -63,7 +63,13 @@ fn a_reset_ahead_of_the_stream_hides_no_message() {
 #[test]
 #[ignore = "slow"]
 fn a_reset_before_the_handshake_hides_no_fault() {
-    in_parallel(&sample(pcap_files("faults"), 0), |path| {
+    let mut captures = sample(pcap_files("faults"), 0);
+    // Nothing suggests Kafka on its port before the first request.
+    let unusual_port = in_repository("captures/faults/broker-ports-crossed.pcap");
+    if !captures.contains(&unusual_port) {
+        captures.push(unusual_port);
+    }
+    in_parallel(&captures, |path| {
         let frames = frames_in(&read_capture(path));
         let substance_of = |variant: &str, frames: &[Frame]| {
             let file = tshark().write(&format!("{variant}-{}.pcap", name(path)), &pcap(frames));

@@ -13,12 +13,6 @@ use super::segment::CurrentSegment;
 use super::{Analysis, events};
 
 impl Analysis {
-    /// Whether a host need not pass this segment at all. Mere decoding has no use for acknowledgments.
-    #[inline]
-    pub fn ignores_segment(&self, header: &TcpHeader) -> bool {
-        !self.engine.depth.tracks_state() && header.length == 0 && !header.is_syn && !header.is_fin && !header.is_rst
-    }
-
     /// Processes the header of a TCP segment of any protocol in the first pass, before its payload is dissected.
     pub fn on_tcp_segment(&mut self, header: &TcpHeader, frame: FrameRef) -> TrackedSegment {
         // A frame may have several segments in a tunnel, and Wireshark only reports frames once it has seen Kafka.
