@@ -69,7 +69,9 @@ fn check_eviction(reader: Reader, report: Report) {
 fn check_messages<'a>(reader: impl Fn() -> Reader<'a>, report: &Report) {
     const ALL_APIS: &[&str] = &[];
 
-    assert!(reader().messages().expect(IS_CAPTURE).count() as u64 <= report.capture.messages);
+    // The export has both legs of a proxy, and the report counts each message once.
+    let messages = reader().messages().expect(IS_CAPTURE);
+    assert!(messages.filter(|message| !message.is_forwarded()).count() as u64 <= report.capture.messages);
     let mut lines = Vec::new();
     reader().write_messages(ALL_APIS, &mut lines).expect(IS_CAPTURE);
     for line in lines.split_inclusive(|byte| *byte == b'\n') {

@@ -40,3 +40,8 @@ fn captures_with_mutated_fields_and_packets_keep_all_invariants() {
         "only {reports_with_canary} reports have a mutated name"
     );
 }
+
+#[test]
+fn the_fuzz_target_for_outputs_accepts_both_legs_of_a_proxy() {
+    fuzz::outputs::run(include_bytes!("../../../../fuzz/regressions/both-legs-of-a-proxy.pcap"));
+}
