@@ -4,6 +4,8 @@
  * TCP dissects the header of each segment as usual. If the payload has to wait, or is late, TCP is kept from reassembling it.
  * Afterwards, it gets the bytes that have become readable, as it does from the dissector of a proxy. The first pass records
  * these deliveries, and later passes repeat them.
+ *
+ * A stray RST would make TCP take later segments for late ones, so it is handled here, too.
  */
 #include "parts.h"
 
