@@ -12,7 +12,7 @@ const CONFIG_TYPE: &str = "ConfigType";
 const RESOURCE_TYPE: &str = "ResourceType";
 
 /// Hides the values of secret configs: those with a [sensitive](configs::is_sensitive) name, and those that the message
-/// marks as sensitive. A name or value that [assigns a secret](configs::assigns_secret) is hidden, too.
+/// marks as sensitive. A name or value that [contains a secret](configs::contains_secret) is hidden, too.
 /// The events of the message start at `first_event` and refer to `pdu`.
 ///
 /// The mark comes after the value. A value whose mark could not be decoded is hidden, too.
@@ -44,19 +44,20 @@ pub(super) fn hide_sensitive_configs(tape: &mut Tape, first_event: usize, versio
                 at,
                 len,
                 value: FieldValue::Text { prefix },
-            } if (is_config_value(field) || has_name(field, "Name"))
-                && configs::assigns_secret(payload(pdu, at, len, prefix)) =>
-            {
+            } if has_name(field, "Name") && configs::contains_secret(payload(pdu, at, len, prefix), None) => {
                 tape.hide(position);
             }
             TapeEvent::Leaf {
                 field,
-                value: FieldValue::Text { .. },
-                ..
+                at,
+                len,
+                value: FieldValue::Text { prefix },
             } if is_config_value(field) => {
                 let name = preceding_name(&events[first_event..position], pdu);
-                let has_sensitive_name = name.is_none_or(|name| configs::is_sensitive(resource_type, name));
-                if has_sensitive_name || position < sensitive_end {
+                if position < sensitive_end
+                    || name.is_none_or(|name| configs::is_sensitive(resource_type, name))
+                    || configs::contains_secret(payload(pdu, at, len, prefix), name)
+                {
                     tape.hide(position);
                 }
             }

@@ -48,34 +48,30 @@ pub(crate) fn is_sensitive(resource_type: Option<i64>, name: &[u8]) -> bool {
     }
 }
 
-/// Whether a name or a value has a URL with credentials, or something like `password=`, as it does after a typo in a list of
-/// configs.
-pub(crate) fn assigns_secret(text: &[u8]) -> bool {
-    text.rsplit(|byte| *byte == b'=').skip(1).any(suggests_secret)
-        || has_url_with_credentials(text)
-        // A comma may separate the items of a list, or be part of a password.
-        || starts_with_credentials(text)
-        || text.split(|byte| *byte == b',').any(starts_with_credentials)
+/// Whether a text has an address with credentials, or something like `password=`, as it does after a typo in a list of
+/// configs. `config` is the name of the config if the text is its value.
+pub(crate) fn contains_secret(text: &[u8], config: Option<&[u8]>) -> bool {
+    text.rsplit(|byte| *byte == b'=').skip(1).any(suggests_secret) || has_credentials(text, config)
 }
 
-/// Whether a text has something like `https://user:password@host`. A token may stand there without a user, and people do not
-/// escape the slashes and commas in a password, so any `@` after the scheme counts.
-fn has_url_with_credentials(text: &[u8]) -> bool {
-    memchr::memmem::find(text, b"://").is_some_and(|at| text[at..].contains(&b'@'))
-}
+/// Whether a text has something like `https://token@host`, `user:password@host` or Oracle's `user/password@host`. People do
+/// not escape the slashes, commas and `@` in a password, so everything before the last `@` counts.
+fn has_credentials(text: &[u8], config: Option<&[u8]>) -> bool {
+    /// The configs whose own syntax has that shape, with a voter's address or a Kerberos realm after the `@`.
+    const WITH_AT_SIGNS: [&[u8]; 3] = [
+        b"controller.quorum.voters",
+        b"sasl.kerberos.principal.to.local.rules",
+        b"ssl.principal.mapping.rules",
+    ];
 
-/// Whether a text has credentials before its first `@`, as addresses without `://` do: `user:password@host`, or Oracle's
-/// `jdbc:oracle:thin:user/password@host`.
-fn starts_with_credentials(text: &[u8]) -> bool {
-    /// Kafka's principals and their mapping rules have the same shape, with a Kerberos realm after the `@`.
-    const KAFKA_PREFIXES: [&[u8]; 2] = [b"User:", b"RULE:"];
-
-    let Some(at) = memchr::memchr(b'@', text) else {
+    let Some(at) = memchr::memrchr(b'@', text) else {
         return false;
     };
-    let before = text[..at].trim_ascii_start();
-    let is_kafka_syntax = KAFKA_PREFIXES.iter().any(|prefix| before.starts_with(prefix));
-    !is_kafka_syntax && memchr::memchr2(b':', b'/', before).is_some()
+    if config.is_some_and(|name| WITH_AT_SIGNS.contains(&without_listener_prefix(name))) {
+        memchr::memmem::find(&text[..at], b"://").is_some()
+    } else {
+        memchr::memchr2(b':', b'/', &text[..at]).is_some()
+    }
 }
 
 /// The broker config that `listener.name.LISTENER.CONFIG` overrides for one listener; any other name is returned as it
@@ -156,15 +152,15 @@ mod tests {
     #[test]
     fn only_an_assignment_to_the_name_of_a_secret_counts() {
         for text in ["2 ssl.key.password=x", "ssl.keystore.key=x", "a=b,apiKey=c"] {
-            assert!(assigns_secret(text.as_bytes()), "{text}");
+            assert!(contains_secret(text.as_bytes(), None), "{text}");
         }
         for text in ["ssl.key.password", "client_id=password", "RULE:^CN=(.*)$/$1/", ""] {
-            assert!(!assigns_secret(text.as_bytes()), "{text}");
+            assert!(!contains_secret(text.as_bytes(), None), "{text}");
         }
     }
 
     #[test]
-    fn credentials_in_a_url_count() {
+    fn credentials_in_an_address_count() {
         for text in [
             "https://svc:pw@idp/keys",
             "a://x,b://token@host",
@@ -174,18 +170,30 @@ mod tests {
             "scott/pw@db",
             "app:pw@tcp(db:3306)/shop",
             "ops@example.com, app:pw@mq:5672",
+            "ops@example.com app:pw@mq:5672",
+            "User:pw@mq:5672",
         ] {
-            assert!(assigns_secret(text.as_bytes()), "{text}");
+            assert!(contains_secret(text.as_bytes(), None), "{text}");
         }
-        for text in [
-            "https://idp:8443/keys",
-            "1@controller-1:9093,2@controller-2:9093",
-            "PLAINTEXT://:9092",
-            "ops@example.com",
-            "User:ann@EXAMPLE.COM;User:bob@EXAMPLE.COM",
-            "RULE:[1:$1@$0](.*@EXAMPLE.COM)s/@.*//, RULE:[2:$1@$0],DEFAULT",
+        for text in ["https://idp:8443/keys", "PLAINTEXT://:9092", "ops@example.com"] {
+            assert!(!contains_secret(text.as_bytes(), None), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_syntax_of_kafka_is_only_harmless_in_its_own_configs() {
+        for (config, value) in [
+            ("controller.quorum.voters", "1@controller-1:9093,2@controller-2:9093"),
+            (
+                "listener.name.internal.sasl.kerberos.principal.to.local.rules",
+                "RULE:[1:$1@$0](.*@EXAMPLE.COM)s/@.*//, RULE:[2:$1@$0],DEFAULT",
+            ),
+            ("ssl.principal.mapping.rules", "RULE:^CN=(.*?),O=(.*)$/$1@$2/L"),
         ] {
-            assert!(!assigns_secret(text.as_bytes()), "{text}");
+            let config = Some(config.as_bytes());
+            assert!(!contains_secret(value.as_bytes(), config), "{value}");
+            assert!(contains_secret(value.as_bytes(), Some(b"plugin.address")), "{value}");
+            assert!(contains_secret(b"1@a:9093 url=https://svc:pw@idp", config));
         }
     }
 
