@@ -11,7 +11,6 @@ mod connect;
 mod encrypted;
 mod foreign;
 mod hangs;
-mod last_traffic;
 mod path;
 mod relevance;
 mod security;

@@ -9,11 +9,12 @@ use kraft_state::facts::{ClientKey, RequestInfo};
 use kraft_state::thresholds::{
     CONNECT_TIMEOUT, HANG, LATE_RESPONSE, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, REPEATED, RESPONSE_TIMEOUT, STALE,
 };
-use kraft_state::{Awaited, Connection, Occurrences, PendingRequest, SaslTurn, State, is_fetch_api, is_workload_api};
+use kraft_state::{
+    Awaited, Connection, LastTraffic, Occurrences, PendingRequest, SaslTurn, State, is_fetch_api, is_workload_api,
+};
 
 use super::connect::CONTROLLER_UNREACHABLE;
 use super::encrypted;
-use super::last_traffic::LastTraffic;
 use super::path::{MTU_BLACK_HOLE, REQUEST_LOST};
 use super::step::{Ending, FailedStep, Step};
 use super::waiting::{awaits_ack_since, given_up, is_response_under_way, request_of_client, why_late};
@@ -157,7 +158,11 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     // Only an overdue long poll needs this.
     let last_traffic = LazyCell::new(|| LastTraffic::of(state));
     for connection in state.connections() {
-        missing_response(connection, &last_traffic, state, out);
+        if let Some(request) = Unanswered::on(connection, state)
+            && let Some(overdue) = request.overdue(&last_traffic, state)
+        {
+            request.record(request.failure(&overdue, state), out);
+        }
     }
 }
 
@@ -437,70 +442,103 @@ pub fn outstanding_request(connection: &Connection) -> Option<&Exchange<PendingR
     }
 }
 
-/// Records the oldest request of a connection, if it is overdue.
-fn missing_response(
-    connection: &Connection,
-    last_traffic: &impl Deref<Target = LastTraffic>,
-    state: &State,
-    out: &mut Finalizer,
-) -> Option<()> {
-    let request = outstanding_request(connection)?;
-    let sent = state.capture.pdus.pdu_ref(request.request)?;
-    let side = connection.client?;
-    let client = connection.client_key(side, request.request);
-    let server = connection.endpoints[side.other() as usize];
-    let (api, _) = request.api;
-    if is_replaced(request, client, server, state) {
-        return None;
+/// A request without a response at the end of the capture.
+struct Unanswered<'a> {
+    connection: &'a Connection,
+    request: &'a Exchange<PendingRequest>,
+    client: ClientKey,
+    server: Endpoint,
+    sent: PduRef,
+    /// The wait that the request has asked for.
+    allowed: TimeDelta,
+    is_retransmitted: bool,
+}
+
+/// For how long a response was seen to be overdue.
+struct Overdue {
+    time: TimeDelta,
+    /// Whether only the traffic of other clients shows that, which may be from a longer capture.
+    may_be_merged: bool,
+}
+
+impl<'a> Unanswered<'a> {
+    /// The oldest request of a connection, if its client still waits for it.
+    fn on(connection: &'a Connection, state: &State) -> Option<Unanswered<'a>> {
+        let request = outstanding_request(connection)?;
+        let sent = state.capture.pdus.pdu_ref(request.request)?;
+        let side = connection.client?;
+        let client = connection.client_key(side, request.request);
+        let server = connection.endpoints[side.other() as usize];
+        if is_replaced(request, client, server, state) {
+            return None;
+        }
+        Some(Unanswered {
+            connection,
+            request,
+            client,
+            server,
+            sent,
+            allowed: connection.fetch.max_wait_of(request.api.0),
+            is_retransmitted: state.awaited_on(connection, request.sent_at) == Some(Awaited::Ack),
+        })
     }
 
-    let is_retransmitted = state.awaited_on(connection, request.sent_at) == Some(Awaited::Ack);
-    let allowed = connection.fetch.max_wait_of(api);
-    let start = readable(sent, connection);
-    let overdue_at = |time| state.capture.clock.observed_time(start.time, time) - allowed;
-    let mut until = state.observed_until(connection);
-    let mut may_be_merged = false;
-    if allowed > TimeDelta::ZERO && !is_retransmitted && overdue_at(until) >= STALE {
-        let of_client = last_traffic.of_client(client, server, state)?;
-        until = until.min(last_traffic.of_server(server).unwrap_or(of_client).max(of_client));
-        may_be_merged = of_client < until && overdue_at(of_client) < MIN_OUTAGE_TIME;
-    }
-    let overdue = overdue_at(until);
-    if overdue < STALE {
-        return None;
+    /// Returns `None` unless the response is long overdue.
+    fn overdue(&self, last_traffic: &impl Deref<Target = LastTraffic>, state: &State) -> Option<Overdue> {
+        let start = self.connection.readable_at(self.sent.time);
+        let overdue_at = |time| state.capture.clock.observed_time(start, time) - self.allowed;
+        let is_long_poll = self.allowed > TimeDelta::ZERO && !self.is_retransmitted;
+
+        let mut until = state.observed_until(self.connection);
+        let mut may_be_merged = false;
+        if is_long_poll && overdue_at(until) >= STALE {
+            let of_client = last_traffic.of_client(self.client, self.server, state)?;
+            let of_server = last_traffic.of_server(self.server).unwrap_or(of_client);
+            until = until.min(of_server.max(of_client));
+            may_be_merged = of_client < until && overdue_at(of_client) < MIN_OUTAGE_TIME;
+        }
+        let time = overdue_at(until);
+        (time >= STALE).then_some(Overdue { time, may_be_merged })
     }
 
-    let text = say!(
-        "{server} has not responded to the {api} request from client {client} for {seconds} s",
-        server,
-        api = api_name(api),
-        client,
-        seconds = Extent::Seconds
-    );
-    let remedy = if is_retransmitted {
-        "TCP retransmits it without getting an ACK: check the host, and firewalls in between"
-    } else if may_be_merged {
-        "If this file was merged from captures that ended at different times, run kraftshark on the separate files. \
-         Otherwise, check the network between the hosts, and the server log"
-    } else {
-        why_late(request)
-    };
-    let is_doubtful = overdue < patience(allowed) || state.may_lack_end_after(sent.frame_ref());
-    let mut failure = Failure::new(&NO_RESPONSE, start)
-        .saying(text, remedy)
-        .of(Detail::Server(server))
-        .lasting(Persistence::Held)
-        .given_if(may_be_merged, Circumstance::MayBeMerged)
-        .given_if(is_doubtful && !is_retransmitted, Circumstance::Inconclusive);
-    if is_retransmitted {
-        failure = failure.outcome(ConnectionOutcome::NoResponse);
+    fn failure(&self, overdue: &Overdue, state: &State) -> Failure {
+        let text = say!(
+            "{server} has not responded to the {api} request from client {client} for {seconds} s",
+            server = self.server,
+            api = api_name(self.request.api.0),
+            client = self.client,
+            seconds = Extent::Seconds
+        );
+        let remedy = if self.is_retransmitted {
+            "TCP retransmits it without getting an ACK: check the host, and firewalls in between"
+        } else if overdue.may_be_merged {
+            "If this file was merged from captures that ended at different times, run kraftshark on the separate files. \
+             Otherwise, check the network between the hosts, and the server log"
+        } else {
+            why_late(self.request)
+        };
+        let failure = Failure::new(&NO_RESPONSE, readable(self.sent, self.connection))
+            .saying(text, remedy)
+            .of(Detail::Server(self.server))
+            .lasting(Persistence::Held);
+        if self.is_retransmitted {
+            return failure.outcome(ConnectionOutcome::NoResponse);
+        }
+        let is_doubtful = overdue.time < patience(self.allowed) || state.may_lack_end_after(self.sent.frame_ref());
+        failure
+            .given_if(overdue.may_be_merged, Circumstance::MayBeMerged)
+            .given_if(is_doubtful, Circumstance::Inconclusive)
     }
-    let mut episode = out.failure(Component::Client(client, Some(api)), failure);
-    episode.explained_by(connection.validation.fatal_violation);
-    let client_host = client.host;
-    let path = Component::Endpoint { client_host, server };
-    episode.inherit(path, Detail::Whole, any_of(&CAUSES_OF_SILENCE));
-    Some(())
+
+    fn record(&self, failure: Failure, out: &mut Finalizer) {
+        let path = Component::Endpoint {
+            client_host: self.client.host,
+            server: self.server,
+        };
+        let mut episode = out.failure(Component::Client(self.client, Some(self.request.api.0)), failure);
+        episode.explained_by(self.connection.validation.fatal_violation);
+        episode.inherit(path, Detail::Whole, any_of(&CAUSES_OF_SILENCE));
+    }
 }
 
 /// How long a request may be overdue before that is conclusive. `allowed` is the wait that it has asked for.
