@@ -240,16 +240,6 @@ is_reported(const packet_info *pinfo)
     return !PINFO_FD_VISITED(pinfo) && !pinfo->flags.in_error_pkt && !pinfo->fragmented && kraft_is_enabled();
 }
 
-/*
- * Begins a new conversation at a SYN-ACK. Wireshark 4.0 would compare the server's data with the sequence numbers of the
- * connection that was reset, and pass on none of it if those are higher.
- */
-static void
-restart_conversation(tvbuff_t *tvb, packet_info *pinfo)
-{
-    conversation_new(pinfo->num, &pinfo->dst, &pinfo->src, CONVERSATION_TCP, tvb_get_ntohs(tvb, 2), tvb_get_ntohs(tvb, 0), 0);
-}
-
 static kraft_tcp_hint
 report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, const proto_tree *tree, void *ip)
 {
@@ -262,9 +252,10 @@ report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, const proto_tree *tree, vo
     if (hint.may_open)
         kraft_enable_postdissector();
     if (hint.restarts)
-        restart_conversation(tvb, pinfo);
+        kraft_restart_conversation(tvb, pinfo);
     if (hint.resumes || hint.implied_port)
-        reclaim_conversation(pinfo, tvb_get_ntohs(tvb, 0), tvb_get_ntohs(tvb, 2), hint);
+        reclaim_conversation(pinfo, tvb_get_ntohs(tvb, TCP_SOURCE_PORT_AT),
+            tvb_get_ntohs(tvb, TCP_DESTINATION_PORT_AT), hint);
     return hint;
 }
 
@@ -287,6 +278,8 @@ dissect_tcp_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data
 
     if (is_reported(pinfo))
         hint = report_tcp_segment(tvb, pinfo, tree, data);
+    if (!PINFO_FD_VISITED(pinfo) && kraft_is_reset(tvb))
+        return kraft_dissect_reset(tcp_handle, hint, tvb, pinfo, tree, data);
     return kraft_call_tcp(tcp_handle, hint, tvb, pinfo, tree, data);
 }
 

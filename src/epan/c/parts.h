@@ -147,12 +147,26 @@ guint32 kraft_ip_length(const packet_info *pinfo);
 kraft_packet kraft_packet_of(packet_info *pinfo);
 kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
 
+/* The offsets of fields in the TCP header (RFC 9293, section 3.1). */
+#define TCP_SOURCE_PORT_AT 0
+#define TCP_DESTINATION_PORT_AT 2
+#define TCP_SEQUENCE_AT 4
+#define TCP_FLAGS_AT 12 /* together with the length of the header */
+
 /* reordering.c: passes segments to TCP's reassembly in order */
 int kraft_call_tcp(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
     void *data);
 void kraft_clear_reordered_segments(void);
 gboolean kraft_is_delivering(void);
 gboolean kraft_is_withholding(void);
+conversation_t *kraft_conversation_of(tvbuff_t *tvb, const packet_info *pinfo);
+struct tcp_analysis *kraft_tcp_analysis_of(const conversation_t *conversation, dissector_handle_t handle);
+
+/* resets.c: keeps a reset from hiding later segments */
+gboolean kraft_is_reset(tvbuff_t *tvb);
+int kraft_dissect_reset(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
+    void *data);
+void kraft_restart_conversation(tvbuff_t *tvb, packet_info *pinfo);
 
 /* connections.c: finds the connection of a packet, and passes each TCP header to Rust */
 guint32 kraft_connection_of(packet_info *pinfo);

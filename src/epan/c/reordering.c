@@ -4,20 +4,12 @@
  * TCP dissects the header of each segment as usual. If the payload has to wait, or is late, TCP is kept from reassembling it.
  * Afterwards, it gets the bytes that have become readable, as it does from the dissector of a proxy. The first pass records
  * these deliveries, and later passes repeat them.
- *
- * A stray RST would make TCP take later segments for late ones, so it is handled here, too.
  */
 #include "parts.h"
 
 #include <epan/conversation.h>
 #include <epan/exceptions.h>
 #include <epan/show_exception.h>
-
-/* The offsets of fields in the TCP header (RFC 9293, section 3.1). */
-#define SOURCE_PORT_AT 0
-#define DESTINATION_PORT_AT 2
-#define SEQUENCE_AT 4
-#define FLAGS_AT 12 /* together with the length of the header */
 
 /* The layer numbers that are reserved for each delivery. */
 #define LAYERS_PER_DELIVERY 16
@@ -59,16 +51,17 @@ kraft_clear_reordered_segments(void)
     reordered_segments = NULL;
 }
 
-static conversation_t *
-conversation_of(tvbuff_t *tvb, const packet_info *pinfo)
+/* The conversation of a segment, before TCP has read its ports; NULL if there is none yet. */
+conversation_t *
+kraft_conversation_of(tvbuff_t *tvb, const packet_info *pinfo)
 {
-    return find_conversation(pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP, tvb_get_ntohs(tvb, SOURCE_PORT_AT),
-        tvb_get_ntohs(tvb, DESTINATION_PORT_AT), 0);
+    return find_conversation(pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP,
+        tvb_get_ntohs(tvb, TCP_SOURCE_PORT_AT), tvb_get_ntohs(tvb, TCP_DESTINATION_PORT_AT), 0);
 }
 
 /* What TCP, whose dissector is `handle`, knows of a conversation; NULL if it knows nothing, or if that is NULL. */
-static struct tcp_analysis *
-tcp_analysis_of(const conversation_t *conversation, dissector_handle_t handle)
+struct tcp_analysis *
+kraft_tcp_analysis_of(const conversation_t *conversation, dissector_handle_t handle)
 {
     return conversation ? conversation_get_proto_data(conversation, dissector_handle_get_protocol_index(handle)) : NULL;
 }
@@ -99,7 +92,7 @@ static void
 dissect_header(dissector_handle_t handle, struct tcp_analysis *tcp, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
     void *data)
 {
-    const guint32 sequence = tvb_get_ntohl(tvb, SEQUENCE_AT);
+    const guint32 sequence = tvb_get_ntohl(tvb, TCP_SEQUENCE_AT);
     wmem_tree_t *const of_flow1 = tcp->flow1.multisegment_pdus;
     wmem_tree_t *const of_flow2 = tcp->flow2.multisegment_pdus;
 
@@ -202,8 +195,8 @@ static void
 dissect_reordered(reordered_segment *segment, dissector_handle_t handle, tvbuff_t *tvb, packet_info *pinfo,
     proto_tree *tree, void *data)
 {
-    conversation_t *conversation = conversation_of(tvb, pinfo);
-    struct tcp_analysis *tcp = tcp_analysis_of(conversation, handle);
+    conversation_t *conversation = kraft_conversation_of(tvb, pinfo);
+    struct tcp_analysis *tcp = kraft_tcp_analysis_of(conversation, handle);
     kraft_delivery *delivery;
 
     if (tcp && segment->replaces_payload)
@@ -232,7 +225,7 @@ add_segment(tvbuff_t *tvb, packet_info *pinfo, gboolean replaces_payload)
     wmem_allocator_t *scope = is_kept ? wmem_file_scope() : pinfo->pool;
     reordered_segment *segment = wmem_new(scope, reordered_segment);
 
-    segment->sequence = tvb_get_ntohl(tvb, SEQUENCE_AT);
+    segment->sequence = tvb_get_ntohl(tvb, TCP_SEQUENCE_AT);
     segment->replaces_payload = replaces_payload;
     segment->deliveries = wmem_list_new(scope);
     if (is_kept && !reordered_segments)
@@ -248,13 +241,14 @@ find_segment(tvbuff_t *tvb, packet_info *pinfo)
 {
     reordered_segment *segment = (reordered_segment *)wmem_tree_lookup32(reordered_segments, kraft_frame_of(pinfo));
 
-    if (!segment || !tvb_bytes_exist(tvb, SEQUENCE_AT, sizeof segment->sequence))
+    if (!segment || !tvb_bytes_exist(tvb, TCP_SEQUENCE_AT, sizeof segment->sequence))
         return NULL;
-    return segment->sequence == tvb_get_ntohl(tvb, SEQUENCE_AT) ? segment : NULL;
+    return segment->sequence == tvb_get_ntohl(tvb, TCP_SEQUENCE_AT) ? segment : NULL;
 }
 
-static int
-dissect_segment(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
+/* Calls TCP, whose dissector is `handle`, for a segment. `hint` is empty in later passes. */
+int
+kraft_call_tcp(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
     void *data)
 {
     reordered_segment *segment = NULL;
@@ -267,43 +261,4 @@ dissect_segment(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, p
         return call_dissector_only(handle, tvb, pinfo, tree, data);
     dissect_reordered(segment, handle, tvb, pinfo, tree, data);
     return tvb_captured_length(tvb);
-}
-
-/*
- * Dissects an RST in the first pass, and keeps it from moving the sequence number that TCP expects on a Kafka connection.
- * A receiver ignores an RST that lies ahead of the stream (RFC 5961, section 3.2), but TCP would take all data up to there
- * for retransmissions, and drop it.
- */
-static int
-dissect_reset(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
-    void *data)
-{
-    conversation_t *conversation = conversation_of(tvb, pinfo);
-    const struct tcp_analysis *tcp = tcp_analysis_of(conversation, handle);
-    /* Both are NULL if the preference tcp.analyze_sequence_numbers is off. */
-    tcp_analyze_seq_flow_info_t *flow1 = tcp ? tcp->flow1.tcp_analyze_seq_info : NULL;
-    tcp_analyze_seq_flow_info_t *flow2 = tcp ? tcp->flow2.tcp_analyze_seq_info : NULL;
-
-    if (!flow1 || !flow2 || !conversation_get_proto_data(conversation, proto_kraft))
-        return dissect_segment(handle, hint, tvb, pinfo, tree, data);
-
-    const guint32 next_of_flow1 = flow1->nextseq;
-    const guint32 next_of_flow2 = flow2->nextseq;
-    const int length = dissect_segment(handle, hint, tvb, pinfo, tree, data);
-
-    flow1->nextseq = next_of_flow1;
-    flow2->nextseq = next_of_flow2;
-    return length;
-}
-
-/* Calls TCP, whose dissector is `handle`, for a segment. `hint` is empty in later passes. */
-int
-kraft_call_tcp(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
-    void *data)
-{
-    const gboolean has_flags = tvb_captured_length(tvb) >= FLAGS_AT + sizeof(guint16);
-
-    if (!PINFO_FD_VISITED(pinfo) && has_flags && (tvb_get_ntohs(tvb, FLAGS_AT) & TH_RST))
-        return dissect_reset(handle, hint, tvb, pinfo, tree, data);
-    return dissect_segment(handle, hint, tvb, pinfo, tree, data);
 }
