@@ -36,7 +36,6 @@ pub use partitions::{HIGH_WATERMARK, PartitionEntry, PartitionKey, read_partitio
 pub use produce::{Acknowledgment, ProducerSettings};
 pub use quorum::{LeaderAndEpoch, PendingQuorumRequest, QuorumContent, QuorumMessage, Vote, VoterChange};
 pub use quotas::{QuotaEntity, QuotaTarget};
-pub(crate) use registration::has_unchecked_entries;
 pub use registration::{
     HeartbeatRequest, HeartbeatResponse, Registration, RegistrationOrigin, SupportedFeature, first_listeners,
     listener_protocols, offline_directories, unknown_security_protocols,

@@ -66,13 +66,6 @@ pub fn first_listeners(
     request.listeners().take(REGISTRATION_ENTRIES)
 }
 
-/// Whether a registration has more listeners, features or log directories than are stored and checked.
-pub(crate) fn has_unchecked_entries(request: BrokerRegistrationRequest) -> bool {
-    request.listeners().nth(REGISTRATION_ENTRIES).is_some()
-        || request.features().nth(REGISTRATION_ENTRIES).is_some()
-        || request.log_dirs().nth(REGISTRATION_ENTRIES).is_some()
-}
-
 /// The listeners of a registration whose security protocol does not exist: its id, and the bytes of that id.
 pub fn unknown_security_protocols(request: BrokerRegistrationRequest<'_>) -> impl Iterator<Item = (i64, ByteRange)> {
     let found = first_listeners(request).filter_map(|listener| listener.security_protocol_field());
@@ -110,6 +103,8 @@ pub struct Registration {
     pub is_migrating: bool,
     /// Whether the request was decoded completely, and all its entries are stored.
     pub is_complete: bool,
+    /// Whether there are more listeners, features or log directories than are stored and checked.
+    pub(crate) is_oversized: bool,
 }
 
 impl Registration {
@@ -140,6 +135,9 @@ impl Registration {
                 features.push(feature);
             }
         }
+        let is_oversized = request.listeners().nth(REGISTRATION_ENTRIES).is_some()
+            || request.features().nth(REGISTRATION_ENTRIES).is_some()
+            || request.log_dirs().nth(REGISTRATION_ENTRIES).is_some();
 
         Some(Registration {
             cluster,
@@ -154,7 +152,8 @@ impl Registration {
             features: features[..].into(),
             unknown_protocol: unknown_security_protocols(request).next().map(|(id, _)| id),
             is_migrating: request.is_migrating_zk_broker() == Some(true),
-            is_complete: is_complete && !has_unchecked_entries(request),
+            is_complete: is_complete && !is_oversized,
+            is_oversized,
         })
     }
 }

@@ -9,8 +9,7 @@ use kraft_protocol::views::{AnyMessage, BrokerRegistrationRequest, BrokerRegistr
 
 use super::quorum::record_supported_level;
 use crate::facts::{
-    Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, first_listeners, has_unchecked_entries,
-    offline_directories,
+    Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, first_listeners, offline_directories,
 };
 use crate::model::capture::coverage::count_with_example;
 use crate::model::cluster::broker::{
@@ -51,12 +50,12 @@ pub(super) fn on_registration_request(facts: &Facts, registration: Option<&Regis
     let node = state.node_in(claimed, broker_id);
     if let Some(request) = facts.message.cast::<BrokerRegistrationRequest>() {
         record_listeners(facts, request, node, state);
-        if has_unchecked_entries(request) {
-            count_with_example(
-                &mut state.capture.coverage.oversized_registrations,
-                facts.pdu_ref().frame,
-            );
-        }
+    }
+    if registration.is_some_and(|registration| registration.is_oversized) {
+        count_with_example(
+            &mut state.capture.coverage.oversized_registrations,
+            facts.pdu_ref().frame,
+        );
     }
     record_supported_level(facts, claimed, broker_id, state);
 

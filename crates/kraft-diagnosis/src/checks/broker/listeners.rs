@@ -6,6 +6,7 @@ use kraft_protocol::views::{BrokerRegistrationRequest, View};
 use kraft_state::facts::{first_listeners, unknown_security_protocols};
 
 use super::duplicates::for_duplicates;
+use super::features::registration;
 use crate::checks::context::Context;
 use crate::{Detail, Recorder, Sentence, any_of, rules, say};
 
@@ -78,7 +79,7 @@ fn is_reachable(request: BrokerRegistrationRequest) -> bool {
 fn unusable_host(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     // If all nodes run on the same machine, loopback addresses work.
     let is_unreachable = !context.facts.is_local && !is_reachable(request);
-    let mut is_usable = context.facts.is_complete;
+    let mut is_usable = registration(context).is_some_and(|registration| registration.is_complete);
     for found in hosts(request) {
         let Some(host) = found.text() else { continue };
 

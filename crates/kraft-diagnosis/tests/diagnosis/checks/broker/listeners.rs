@@ -108,6 +108,19 @@ fn no_cause_is_guessed_if_the_unchecked_entries_may_explain_a_rejection() {
     assert!(!text.contains("Likely cause"), "{text}");
 }
 
+#[test]
+fn an_unusable_host_is_not_resolved_while_listeners_are_unchecked() {
+    let problems_after = |listeners| {
+        let mut scenario = Scenario::new();
+        let wildcard = registration(1).with_listeners(vec![listener("PLAINTEXT", "0.0.0.0")]);
+        register_broker(&mut scenario, &wildcard, 100);
+        register_broker(&mut scenario, &registration_with([listeners, 2, 1]), 101);
+        problem_rules(&scenario)
+    };
+    assert_eq!(problems_after(REGISTRATION_ENTRIES), [""; 0]);
+    assert_eq!(problems_after(REGISTRATION_ENTRIES + 1), ["unusable_host"]);
+}
+
 /// A valid registration with this many listeners, features and log directories.
 fn registration_with([listeners, features, directories]: [usize; 3]) -> BrokerRegistrationRequest {
     let mut request = registration(1);
