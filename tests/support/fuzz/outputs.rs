@@ -66,7 +66,8 @@ fn check_eviction(reader: Reader, report: Report) {
     assert_eq!(other, expected);
 }
 
-fn check_messages<'a>(reader: impl Fn() -> Reader<'a>, report: &Report) {
+/// Compares the exported messages with the report of the same capture.
+pub fn check_messages<'a>(reader: impl Fn() -> Reader<'a>, report: &Report) {
     const ALL_APIS: &[&str] = &[];
 
     // The export has both legs of a proxy, and the report counts each message once.

@@ -1,5 +1,6 @@
 //! Tests that damaged capture files keep the invariants of the fuzz target `outputs`.
 
+use kraft_capture::Reader;
 use kraft_testing::corpus::captures;
 use kraft_testing::fuzz::{self, mutator};
 use kraft_testing::random::Random;
@@ -43,5 +44,8 @@ fn captures_with_mutated_fields_and_packets_keep_all_invariants() {
 
 #[test]
 fn the_fuzz_target_for_outputs_accepts_both_legs_of_a_proxy() {
-    fuzz::outputs::run(include_bytes!("../../../../fuzz/regressions/both-legs-of-a-proxy.pcap"));
+    let capture = include_bytes!("../../../../fuzz/regressions/both-legs-of-a-proxy.pcap");
+    let reader = || Reader::new().stream("", &capture[..]).allow_incomplete();
+    assert!(reader().messages().unwrap().any(|message| message.is_forwarded()));
+    fuzz::outputs::check_messages(reader, &reader().report().unwrap());
 }
