@@ -95,7 +95,7 @@ fn errors_name_the_topic_of_a_config_and_the_broker_that_forwards() {
     expect![[r#"
         Errors
         Client         Status     Error           Responses  Forwarded by  API                      Resource  Message                    First    Last  Server
-        adminclient-5  Problem 2  INVALID_CONFIG          1  1             IncrementalAlterConfigs  orders    Invalid value plenty for configuration segment.bytes: Not a number of type INT  43.7 s  43.7 s  127.0.0.1:19092
+        adminclient-5  Problem 3  INVALID_CONFIG          1  1             IncrementalAlterConfigs  orders    Invalid value plenty for configuration segment.bytes: Not a number of type INT  43.7 s  43.7 s  127.0.0.1:19092
     "#]]
     .assert_eq(&run(&["-v", "--table", "errors", "--client", "adminclient-5", capture]).stdout);
 }

@@ -8,7 +8,7 @@ use kraft_protocol::util::{Endpoint, FindingId, TimeDelta};
 use kraft_state::facts::ClientKey;
 use kraft_state::facts::redirects::is_unavailable;
 use kraft_state::thresholds::MIN_OUTAGE_TIME;
-use kraft_state::{ClusterKey, State};
+use kraft_state::{ClusterKey, State, UNKNOWN_TOPIC};
 
 use crate::engine::episode::Episode;
 use crate::engine::failure::{Detail, Persistence};
@@ -180,6 +180,17 @@ impl JudgedEpisode {
         let has_error = failure.attributes.error.is_some_and(|code| !is_unavailable(code));
         let is_of_client = self.component.client().is_some() || self.component.kind() == ComponentKind::Group;
         (has_error || failure.outcome == Some(ConnectionOutcome::Rejected)) && is_of_client
+    }
+
+    /// The client and the error code, if the problem is an error about the request itself, which no retry would cure.
+    pub(super) fn mistake(&self) -> Option<(ClientKey, i64)> {
+        let Component::Client(client, Some(api)) = self.component else {
+            return None;
+        };
+        let error = self.episode.failure.attributes.error?;
+        // A topic may be missing because another client has failed to create it.
+        let is_own = client_reaction(api, error) == ClientReaction::Fatal && error != UNKNOWN_TOPIC;
+        is_own.then_some((client, error))
     }
 
     /// The server at which the problem shows, if there is one.

@@ -120,6 +120,20 @@ fn no_slow_server_is_hidden_under_another_one_or_under_a_loss() {
 }
 
 #[test]
+fn two_clients_with_different_mistakes_about_one_topic_have_their_own_entries() {
+    let report = report_of_frames(&frames_in(&read_capture(
+        "captures/faults/clients-rejected-changes.pcap",
+    )));
+    for start in [
+        "Client adminclient-1 got INVALID_REPLICATION_FACTOR",
+        "Client adminclient-4 got INVALID_PARTITIONS",
+    ] {
+        let entry = report.problems.iter().find(|entry| entry.to_string().contains(start));
+        assert!(entry.is_some_and(|entry| entry.related.is_empty()), "{report}");
+    }
+}
+
+#[test]
 fn all_slow_servers_are_named() {
     expect![[r#"
         Problem 1, ongoing: Requests to 3 servers are slow: responses take up to 3.1 s at 10.83.0.3:9092, 2.6 s at 10.83.0.1:9092 and 3.1 s at 10.83.0.2:9092.
