@@ -3,7 +3,7 @@
 
 use anstyle::{AnsiColor, Color, Effects};
 use kraft_report::{Lines, TextBlock, TextStyle, width_of};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The width of a character in Wireshark's usual font, in pixels. Qt takes no other unit for an indent.
 const CHARACTER_WIDTH: usize = 8;
@@ -13,7 +13,7 @@ pub(super) fn render(lines: &Lines) -> String {
     html! { @for block in lines.blocks() { (element(block)) } }.into_string()
 }
 
-fn element(block: &TextBlock) -> Markup {
+fn element(block: &TextBlock) -> Html {
     let font = font_css(block.text_style);
     let Some(margin) = &block.margin else {
         // Qt drops an empty paragraph.

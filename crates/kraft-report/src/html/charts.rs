@@ -1,7 +1,7 @@
 //! SVG charts of throughput, errors, request latency and consumer lag over time.
 
 use foldhash::HashMap;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use plotters::prelude::*;
 
 use super::axis::TimeAxis;
@@ -102,7 +102,7 @@ pub(super) fn lag_curves<'a>(
     timeline: &'a Timeline,
     axis: &TimeAxis,
     limits: PageLimits,
-) -> DrawResult<HashMap<&'a str, Markup>> {
+) -> DrawResult<HashMap<&'a str, Html>> {
     let mut curves = HashMap::default();
     for group in &timeline.lags {
         let chart = lag_chart(std::slice::from_ref(group), limits);
@@ -115,7 +115,7 @@ pub(super) fn lag_curves<'a>(
     Ok(curves)
 }
 
-fn figure(chart: &Chart, timeline: &Timeline, axis: &TimeAxis) -> DrawResult<Markup> {
+fn figure(chart: &Chart, timeline: &Timeline, axis: &TimeAxis) -> DrawResult<Html> {
     let is_always_zero = chart.values().all(|value| value == 0.0);
     Ok(html! {
         figure {
@@ -129,7 +129,7 @@ fn figure(chart: &Chart, timeline: &Timeline, axis: &TimeAxis) -> DrawResult<Mar
             @if !is_always_zero {
                 @for size in &SIZES {
                     div class=(size.class) role="img" aria-label=(chart.title) {
-                        (PreEscaped(chart.draw(timeline, axis, size)?))
+                        (Html::from_already_escaped(chart.draw(timeline, axis, size)?))
                     }
                 }
             }

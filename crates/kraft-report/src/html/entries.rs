@@ -2,7 +2,7 @@
 
 use foldhash::HashMap;
 use kraft_diagnosis::Certainty;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
@@ -46,7 +46,7 @@ pub(super) fn summary(lists: [EntryList; 4], limits: PageLimits) -> Option<PageS
 /// The section for a list of entries; `None` if the list is empty. `curves` has charts by the name of their entry.
 pub(super) fn section(
     list: EntryList,
-    curves: &HashMap<&str, Markup>,
+    curves: &HashMap<&str, Html>,
     time_format: TimeFormat,
     limits: PageLimits,
 ) -> Option<PageSection> {
@@ -78,10 +78,10 @@ pub(super) fn anchor(list: EntryList, index: usize) -> String {
 fn entry(
     list: EntryList,
     index: usize,
-    curves: &HashMap<&str, Markup>,
+    curves: &HashMap<&str, Html>,
     time_format: TimeFormat,
     limits: PageLimits,
-) -> Markup {
+) -> Html {
     let entry = &list.entries[index];
     let certainty = match entry.certainty {
         Certainty::Proven => "proven",
@@ -122,7 +122,7 @@ fn entry(
 }
 
 /// A diagram with a column for each client and server, and an arrow for each message.
-fn sequence_diagram(proof: &[EvidenceItem], time_format: TimeFormat, limits: PageLimits) -> Markup {
+fn sequence_diagram(proof: &[EvidenceItem], time_format: TimeFormat, limits: PageLimits) -> Html {
     let mut parties: Vec<&str> = Vec::new();
     for party in proof.iter().filter_map(parties_of).flatten() {
         if !parties.contains(&party) {
@@ -149,7 +149,7 @@ fn sequence_diagram(proof: &[EvidenceItem], time_format: TimeFormat, limits: Pag
 }
 
 /// The arrow for a message between two columns.
-fn arrow(item: &EvidenceItem, client: usize, server: usize, limits: PageLimits) -> Markup {
+fn arrow(item: &EvidenceItem, client: usize, server: usize, limits: PageLimits) -> Html {
     let is_rightward = item
         .is_from_client
         .map(|is_from_client| is_from_client == (client < server));
@@ -167,7 +167,7 @@ fn parties_of(item: &EvidenceItem) -> Option<[&str; 2]> {
 }
 
 /// What a packet is, and what it proves.
-fn label(item: &EvidenceItem, limits: PageLimits) -> Markup {
+fn label(item: &EvidenceItem, limits: PageLimits) -> Html {
     html! {
         p { span { (limits.truncate(&item.text)) } }
         @if item.reason.text != item.text.text { p.reason { span { (limits.truncate(&item.reason)) } } }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use kraft_protocol::util::{OrderBy, Timestamp};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::axis::TimeAxis;
 use super::entries::anchor;
@@ -102,7 +102,7 @@ fn split_for_folding(lanes: &[Lane]) -> (Vec<&Lane>, Vec<&Lane>) {
     (expanded, folded)
 }
 
-fn legend(lanes: &[Lane], lists: [EntryList; 3]) -> Markup {
+fn legend(lanes: &[Lane], lists: [EntryList; 3]) -> Html {
     let segments = lanes.iter().flat_map(|lane| &lane.phases);
     let states: BTreeSet<LaneState> = segments.map(|segment| segment.state).collect();
     html! {
@@ -118,7 +118,7 @@ fn legend(lanes: &[Lane], lists: [EntryList; 3]) -> Markup {
     }
 }
 
-fn ruler(axis: &TimeAxis) -> Markup {
+fn ruler(axis: &TimeAxis) -> Html {
     let labels = |max_ticks, max_percent| {
         html! {
             @for tick in axis.ticks(max_ticks).iter().filter(|tick| tick.percent <= max_percent) {
@@ -133,7 +133,7 @@ fn ruler(axis: &TimeAxis) -> Markup {
 }
 
 /// A lane for each of the first problems in a list.
-fn problem_lanes(list: EntryList, axis: &TimeAxis, limits: PageLimits) -> Markup {
+fn problem_lanes(list: EntryList, axis: &TimeAxis, limits: PageLimits) -> Html {
     let count = MAX_PROBLEM_LANES.min(limits.entries);
     html! {
         @for (index, entry) in list.entries.iter().enumerate().take(count) {
@@ -146,7 +146,7 @@ fn problem_lanes(list: EntryList, axis: &TimeAxis, limits: PageLimits) -> Markup
 }
 
 /// A bar over the duration of a problem, which links to its entry.
-fn stripe(list: EntryList, index: usize, axis: &TimeAxis, text: &str) -> Markup {
+fn stripe(list: EntryList, index: usize, axis: &TimeAxis, text: &str) -> Html {
     html! {
         @if let Some(entry) = list.entries.get(index) {
             a.stripe.(list.class) href={ "#" (anchor(list, index)) } title=(list.name_of(index))
@@ -163,7 +163,7 @@ fn extent_css(start: Timestamp, end: Timestamp, axis: &TimeAxis) -> String {
 }
 
 /// The lane of a controller, broker or group, with the stripes of its problems below.
-fn state_lane(lane: &Lane, lists: [EntryList; 3], axis: &TimeAxis, limits: PageLimits) -> Markup {
+fn state_lane(lane: &Lane, lists: [EntryList; 3], axis: &TimeAxis, limits: PageLimits) -> Html {
     let width = |segment: &LaneSegment| axis.percent(segment.end) - axis.percent(segment.start);
     // One SVG path for each state, because a group may have hundreds of segments.
     let mut paths: BTreeMap<LaneState, String> = BTreeMap::new();

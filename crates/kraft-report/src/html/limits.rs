@@ -1,7 +1,7 @@
 //! Limits on how much of a report a page shows.
 
 use kraft_protocol::util::text::truncate_utf8;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::entry::MAX_ENTRIES_SHOWN;
 use crate::text::lines::{pluralize, sanitize};
@@ -55,7 +55,7 @@ impl PageLimits {
 }
 
 /// A note on how many items the limits have left out. Empty if `count` is 0.
-pub(super) fn omitted_note(count: u64, singular: &str) -> Markup {
+pub(super) fn omitted_note(count: u64, singular: &str) -> Html {
     html! {
         @if count > 0 { p.faint { "Not shown: " (pluralize(count, singular)) "." } }
     }

@@ -16,7 +16,7 @@ use std::path::Path;
 use foldhash::HashMap;
 use kraft_protocol::util::limits::PAGE_BYTES;
 use kraft_state::Frontend;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 use self::axis::TimeAxis;
 use self::limits::{PageLimits, omitted_note};
@@ -70,7 +70,7 @@ fn file_names(files: &[&Path]) -> Option<String> {
 }
 
 /// The whole page. `source` names the capture files.
-fn page(report: &Report, source: Option<&str>, limits: PageLimits) -> io::Result<Markup> {
+fn page(report: &Report, source: Option<&str>, limits: PageLimits) -> io::Result<Html> {
     let source = source.map(|source| limits.truncate(source));
     let diagnosis = diagnosis_sections(report, limits)?;
     let tables = tables::sections(report, limits);
@@ -83,7 +83,7 @@ fn page(report: &Report, source: Option<&str>, limits: PageLimits) -> io::Result
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 link rel="icon" href="data:,";
                 title { (source.as_deref().unwrap_or("Kafka")) ": " (limits.truncate(&headline(report).title)) }
-                style { (PreEscaped(include_str!("page.css"))) }
+                style { (Html::from_already_escaped_const(include_str!("page.css"))) }
             }
             body {
                 (verdict(report, source.as_deref()))
@@ -137,7 +137,7 @@ fn headline(report: &Report) -> Headline {
     }
 }
 
-fn verdict(report: &Report, source: Option<&str>) -> Markup {
+fn verdict(report: &Report, source: Option<&str>) -> Html {
     let class = match report.verdict {
         Verdict::Problems => "error",
         Verdict::Ok => "healthy",

@@ -1,13 +1,13 @@
 //! The sections of the page, and the table of contents that links to them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A part of the page with a heading.
 pub(super) struct PageSection {
     /// The heading.
     pub(super) title: &'static str,
     /// The content below the heading.
-    pub(super) body: Markup,
+    pub(super) body: Html,
 }
 
 impl PageSection {
@@ -18,7 +18,7 @@ impl PageSection {
     }
 
     /// The heading and the content.
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         html! {
             section id=(self.anchor()) {
                 h2 { (self.title) }
@@ -29,7 +29,7 @@ impl PageSection {
 }
 
 /// One line of the table of contents, with a link to each of `sections`. Empty if there are none.
-pub(super) fn links(label: &str, sections: &[PageSection]) -> Markup {
+pub(super) fn links(label: &str, sections: &[PageSection]) -> Html {
     html! {
         @if !sections.is_empty() {
             p {

@@ -2,7 +2,7 @@
 
 use kraft_diagnosis::Status;
 use kraft_protocol::util::OrderBy;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
@@ -35,7 +35,7 @@ pub(super) fn sections(report: &Report, limits: PageLimits) -> Vec<PageSection> 
 }
 
 /// A table with the unhealthy rows first. A long one shows as many rows as the text does, and all of them on demand.
-fn folded_table(layout: &Layout, rows: &[Cells], omitted_rows: u64, limits: PageLimits) -> Markup {
+fn folded_table(layout: &Layout, rows: &[Cells], omitted_rows: u64, limits: PageLimits) -> Html {
     let mut shown = layout.section.sorted(rows);
     shown.order_by(|row| status_of(row));
     shown.truncate(limits.rows);
@@ -54,7 +54,7 @@ fn folded_table(layout: &Layout, rows: &[Cells], omitted_rows: u64, limits: Page
 }
 
 /// Some of `all_rows`, with the columns of the verbose text.
-fn table(layout: &Layout, rows: &[&Cells], all_rows: &[Cells], limits: PageLimits) -> Markup {
+fn table(layout: &Layout, rows: &[&Cells], all_rows: &[Cells], limits: PageLimits) -> Html {
     let columns = TextTable::new(&layout.section, rows, all_rows, None).columns;
     html! {
         .table {
