@@ -48,30 +48,40 @@ pub(crate) fn is_sensitive(resource_type: Option<i64>, name: &[u8]) -> bool {
     }
 }
 
-/// Whether a text has an address with credentials, or something like `password=`, as it does after a typo in a list of
-/// configs. `config` is the name of the config if the text is its value.
+/// Whether a text may have an address with credentials, or has something like `password=`, as it does after a typo in a list
+/// of configs. `config` is the name of the config if the text is its value.
 pub(crate) fn contains_secret(text: &[u8], config: Option<&[u8]>) -> bool {
-    text.rsplit(|byte| *byte == b'=').skip(1).any(suggests_secret) || has_credentials(text, config)
+    text.rsplit(|byte| *byte == b'=').skip(1).any(suggests_secret)
+        || has_private_url(text, config)
+        || has_login(text, config)
 }
 
-/// Whether a text has something like `https://token@host`, `user:password@host` or Oracle's `user/password@host`. People do
-/// not escape the slashes, commas and `@` in a password, so everything before the last `@` counts.
-fn has_credentials(text: &[u8], config: Option<&[u8]>) -> bool {
-    /// The configs whose own syntax has that shape, with a voter's address or a Kerberos realm after the `@`.
-    const WITH_AT_SIGNS: [&[u8]; 3] = [
-        b"controller.quorum.voters",
-        b"sasl.kerberos.principal.to.local.rules",
-        b"ssl.principal.mapping.rules",
-    ];
-
-    let Some(at) = memchr::memrchr(b'@', text) else {
+/// Whether a text has a URL that may grant access. In Kafka's own configs, that takes a login or a query, where a signature
+/// may have any name. In a plugin's config, even the path may be the secret, as with a webhook.
+fn has_private_url(text: &[u8], config: Option<&[u8]>) -> bool {
+    let Some(at) = memchr::memmem::find(text, b"://") else {
         return false;
     };
-    if config.is_some_and(|name| WITH_AT_SIGNS.contains(&without_listener_prefix(name))) {
-        memchr::memmem::find(&text[..at], b"://").is_some()
-    } else {
-        memchr::memchr2(b':', b'/', &text[..at]).is_some()
+    !config.is_some_and(is_known_and_plain) || memchr::memchr2(b'@', b'?', &text[at..]).is_some()
+}
+
+/// Whether a text has something like `user:password@host`, `token@host:port`, or Oracle's `user/password@host`. An email
+/// address has neither a colon nor a slash.
+fn has_login(text: &[u8], config: Option<&[u8]>) -> bool {
+    if !text.contains(&b'@') {
+        return false;
     }
+    match config.map(without_listener_prefix) {
+        Some(b"controller.quorum.voters") => text.split(|byte| *byte == b',').any(is_voter_with_login),
+        // These rules have the same shape, with a Kerberos realm after the `@`.
+        Some(b"sasl.kerberos.principal.to.local.rules" | b"ssl.principal.mapping.rules") => false,
+        _ => memchr::memchr2(b':', b'/', text).is_some(),
+    }
+}
+
+/// Whether a voter has more than a node id before its address.
+fn is_voter_with_login(voter: &[u8]) -> bool {
+    memchr::memrchr(b'@', voter).is_some_and(|at| !voter[..at].trim_ascii().iter().all(u8::is_ascii_digit))
 }
 
 /// The broker config that `listener.name.LISTENER.CONFIG` overrides for one listener; any other name is returned as it
@@ -172,18 +182,37 @@ mod tests {
             "ops@example.com, app:pw@mq:5672",
             "ops@example.com app:pw@mq:5672",
             "User:pw@mq:5672",
+            "token@zk:2181",
         ] {
             assert!(contains_secret(text.as_bytes(), None), "{text}");
         }
-        for text in ["https://idp:8443/keys", "PLAINTEXT://:9092", "ops@example.com"] {
-            assert!(!contains_secret(text.as_bytes(), None), "{text}");
+        assert!(!contains_secret(b"ops@example.com", None));
+    }
+
+    #[test]
+    fn a_url_is_only_shown_in_a_config_of_kafka_and_without_a_query() {
+        let jwks = Some(&b"listener.name.internal.sasl.oauthbearer.jwks.endpoint.url"[..]);
+        assert!(!contains_secret(b"https://idp:8443/keys", jwks));
+        assert!(!contains_secret(b"PLAINTEXT://:9092", Some(b"listeners")));
+        assert!(contains_secret(b"https://idp:8443/keys?sv=2022&sig=x", jwks));
+        assert!(contains_secret(b"https://token@idp:8443/keys", jwks));
+        assert!(contains_secret(b"https://chat/services/T0/B0/x", Some(b"hook.url")));
+    }
+
+    #[test]
+    fn only_a_node_id_may_stand_before_the_address_of_a_voter() {
+        for value in ["1@a:9093,svc:pw@b:9093", "1@a:9093,2@svc:pw@b:9093", "svc:p,w@b:9093"] {
+            assert!(
+                contains_secret(value.as_bytes(), Some(b"controller.quorum.voters")),
+                "{value}"
+            );
         }
     }
 
     #[test]
     fn the_syntax_of_kafka_is_only_harmless_in_its_own_configs() {
         for (config, value) in [
-            ("controller.quorum.voters", "1@controller-1:9093,2@controller-2:9093"),
+            ("controller.quorum.voters", "1@controller-1:9093, 2@controller-2:9093"),
             (
                 "listener.name.internal.sasl.kerberos.principal.to.local.rules",
                 "RULE:[1:$1@$0](.*@EXAMPLE.COM)s/@.*//, RULE:[2:$1@$0],DEFAULT",
