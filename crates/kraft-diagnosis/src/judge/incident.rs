@@ -165,9 +165,9 @@ fn can_explain(culprit: &JudgedEpisode, victim: &JudgedEpisode, entity: Entity) 
         // One error response may be both a failed request and damage.
         let has_same_error = victim.episode.failure.attributes.error == culprit.episode.failure.attributes.error;
         let is_same_response = has_same_error && victim.described().frames.is_subset_of(&culprit.described().frames);
-        // Records that are lost for one reason are not lost because of another.
-        let shares_target =
-            matches!(entity, Entity::Partition(_)) && !victim.is_damage() && !are_separate_mistakes(culprit, victim);
+        // Records that are lost for one reason are not lost because of another, and the same holds for an invalid request.
+        let has_own_reason = victim.is_damage() || (victim.is_mistake() && !has_same_error);
+        let shares_target = matches!(entity, Entity::Partition(_)) && !has_own_reason;
         return is_same_response || shares_target || matches!(entity, Entity::Group(_));
     }
     let is_delay = culprit.is_outage() || culprit.episode.failure.symptom.blame == Blame::Consequence;
@@ -193,12 +193,6 @@ fn can_explain(culprit: &JudgedEpisode, victim: &JudgedEpisode, entity: Entity) 
     let is_beyond_client = victim.is_outage() || (is_delayed && !matches!(entity, Entity::Host(_) | Entity::Client(_)));
     let is_loss = culprit.is_damage() && culprit.component.target().is_some();
     !(is_beyond_client && (culprit.is_rejection() || is_loss))
-}
-
-/// Whether two clients have made different mistakes. Neither follows from the other, even if both name the same topic.
-fn are_separate_mistakes(one: &JudgedEpisode, other: &JudgedEpisode) -> bool {
-    let errors = one.mistake().zip(other.mistake());
-    errors.is_some_and(|((client, error), (other_client, other_error))| client != other_client && error != other_error)
 }
 
 impl<'a> Incident<'a> {

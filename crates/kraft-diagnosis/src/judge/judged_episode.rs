@@ -182,15 +182,14 @@ impl JudgedEpisode {
         (has_error || failure.outcome == Some(ConnectionOutcome::Rejected)) && is_of_client
     }
 
-    /// The client and the error code, if the problem is an error about the request itself, which no retry would cure.
-    pub(super) fn mistake(&self) -> Option<(ClientKey, i64)> {
-        let Component::Client(client, Some(api)) = self.component else {
-            return None;
+    /// Whether the problem is an error about the request itself, which no retry would cure.
+    pub(super) fn is_mistake(&self) -> bool {
+        let (Component::Client(_, Some(api)), Some(error)) = (self.component, self.episode.failure.attributes.error)
+        else {
+            return false;
         };
-        let error = self.episode.failure.attributes.error?;
-        // A topic may be missing because another client has failed to create it.
-        let is_own = client_reaction(api, error) == ClientReaction::Fatal && error != UNKNOWN_TOPIC;
-        is_own.then_some((client, error))
+        // A topic may be missing because its creation was rejected.
+        client_reaction(api, error) == ClientReaction::Fatal && error != UNKNOWN_TOPIC
     }
 
     /// The server at which the problem shows, if there is one.

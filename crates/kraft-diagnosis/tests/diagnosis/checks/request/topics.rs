@@ -1,6 +1,9 @@
 //! Tests `kraft_diagnosis::checks::request::topics`.
 
-use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
+use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
+use kafka_protocol::messages::{
+    CreateTopicsRequest, CreateTopicsResponse, MetadataRequest, MetadataResponse, TopicName,
+};
 use kraft_testing::recordings::{only_alarm, report_of_case, report_of_recording};
 use kraft_testing::reports::problem_rules;
 use kraft_testing::scenario::Scenario;
@@ -46,6 +49,26 @@ fn a_topic_is_missing_until_that_topic_is_found() {
     let connection = connect_client(&mut scenario, "shop");
     exchange_metadata(&mut scenario, connection, 0);
     assert!(problem_rules(&scenario).is_empty());
+}
+
+#[test]
+fn a_rejected_creation_is_not_hidden_under_the_missing_topic() {
+    const INVALID_REPLICATION_FACTOR: i16 = 38;
+    for creator in ["admin", "shop"] {
+        let mut scenario = Scenario::new();
+        let connection = connect_client(&mut scenario, creator);
+        let topic = CreatableTopicResult::default()
+            .with_name(TopicName("orders".into()))
+            .with_error_code(INVALID_REPLICATION_FACTOR);
+        scenario.request(connection, 7, &CreateTopicsRequest::default());
+        scenario.respond(connection, &CreateTopicsResponse::default().with_topics(vec![topic]));
+        look_up_missing_topic(&mut scenario, 20);
+        assert_eq!(
+            problem_rules(&scenario),
+            ["topic_missing", "request_failed"],
+            "{creator}"
+        );
+    }
 }
 
 #[test]
