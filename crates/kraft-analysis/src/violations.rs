@@ -137,6 +137,7 @@ pub(crate) fn check_batches(
     if decoded.partitions.is_empty() {
         return false;
     }
+    decoded.record_accepted_batches(state);
     let Some(message) = complete_body(decoded).map(|view| view.message()) else {
         return false;
     };
@@ -159,6 +160,7 @@ pub(crate) fn check_batches(
                 pending.is_doubtful = true;
                 break;
             }
+            None if verdict.needs_acceptance => decoded.record_unverified_batch(partition, pending, state),
             None => {}
         }
         if verdict.is_dropped_silently {

@@ -87,6 +87,7 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
     list.entries.extend(describe_oversized_messages(
         analysis.state().capture.coverage.oversized_messages,
     ));
+    list.entries.extend(describe_unverified_batches(analysis.state()));
     list.entries.extend(describe_oversized_registrations(analysis.state()));
     list.add_missing_tcp();
     list.add_clock_faults();
@@ -214,6 +215,19 @@ pub fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -> Optio
              docs/reference/limits.md",
             limits::SHOWN_RECORD_BYTES >> 20
         ),
+    )?;
+    entry.reason = NotReadReason::Limit;
+    Some(entry)
+}
+
+/// The entry for the produced batches that may be invalid; `None` if there are none.
+fn describe_unverified_batches(state: &State) -> Option<NotRead> {
+    let mut entry = describe_undecoded(
+        state.capture.unverified.count_and_frame(),
+        ["A produced batch", "produced batches"],
+        "exceeded the limits of decompression, and no response shows that the broker has accepted the records",
+        "Check whether the topic has these records. With acks=0, no response can show that. To check only the header and \
+         the checksum of each batch, use --no-verify (in Wireshark, turn off kraft.verify)",
     )?;
     entry.reason = NotReadReason::Limit;
     Some(entry)

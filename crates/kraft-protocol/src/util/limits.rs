@@ -85,7 +85,7 @@ limits! {
             "the rest is not decoded";
         // 16 times Kafka's default for `message.max.bytes`.
         INSPECTED_BATCH_BYTES: usize = 16 << 20, Bytes,
-            "a decompressed batch that is verified or redacted", "its records are not verified, and `--verify` says so";
+            "a decompressed batch that is verified or redacted", "its records are not verified, which the report lists unless a broker has accepted them";
         // A header may have two bytes on the wire, and takes 64 in memory.
         RECORD_HEADERS: u32 = 100_000, Count, "the headers of a record in `records`", "the record is not printed";
         WAITING_REQUEST_BYTES: usize = 1_500_000_000, Bytes,

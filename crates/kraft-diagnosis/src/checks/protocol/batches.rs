@@ -33,7 +33,7 @@ pub enum Verification {
     /// Only the header and the checksum of each batch.
     Checksums,
     /// Also its records, as far as the budget of the message goes. The padding that load tests send exceeds that budget,
-    /// which must not make them fail.
+    /// which must not make them fail. So beyond it, a produced batch counts as valid if a response accepts it.
     #[default]
     Records,
     /// Like `Records`, but a message that exceeds its budget makes the report incomplete.
@@ -57,6 +57,8 @@ pub struct BatchVerdict {
     pub violation: Option<Finding>,
     /// Whether Kafka drops produced records without a response that says so.
     pub is_dropped_silently: bool,
+    /// Whether produced records exceed the budget, so that only the broker's response can show that they are valid.
+    pub needs_acceptance: bool,
 }
 
 impl BatchChecker {
@@ -80,7 +82,11 @@ impl BatchChecker {
     /// Checks the batches of a partition.
     pub fn check(&mut self, pdu: &CheckedPdu, origin: BatchOrigin, partition: &PartitionEntry) -> BatchVerdict {
         let fault = check_batches(partition.batches(), origin, self.skips_records, &mut self.tape);
-        let mut verdict = BatchVerdict::default();
+        let is_produced = matches!(origin, BatchOrigin::Producer(_));
+        let mut verdict = BatchVerdict {
+            needs_acceptance: is_produced && self.verification == Verification::Records && self.tape.is_limited(),
+            ..BatchVerdict::default()
+        };
         let (Some(fault), Some(target)) = (fault, fault.and_then(|_| partition.target(&pdu.state.names))) else {
             return verdict;
         };

@@ -3,6 +3,7 @@
 pub(crate) mod coverage;
 mod gaps;
 pub(crate) mod unobserved;
+pub(crate) mod unverified;
 
 use kraft_net::ports::Ports;
 use kraft_net::{CaptureClock, PduIndex, SnapLength, SnapshotReassembler};
@@ -10,6 +11,7 @@ use kraft_net::{CaptureClock, PduIndex, SnapLength, SnapshotReassembler};
 use self::coverage::Coverage;
 use self::gaps::RecentGaps;
 use self::unobserved::Unobserved;
+use self::unverified::UnverifiedBatches;
 
 /// The facts about the capture as a whole, which tell how far its evidence can be trusted.
 #[derive(Debug, Default)]
@@ -20,6 +22,8 @@ pub struct CaptureState {
     pub clock: CaptureClock,
     /// The extent of the capture, and the parts that could not be analyzed.
     pub coverage: Coverage,
+    /// The produced batches that neither the analysis nor a broker has found valid.
+    pub unverified: UnverifiedBatches,
     /// The latest places at which the capture lacks traffic.
     pub gaps: RecentGaps,
     /// The connections whose files have ended.

@@ -30,6 +30,7 @@ use self::tls::Encryption;
 use self::transport::{Closing, TransportState};
 use self::usage::ConnectionUsage;
 use self::validation::Validation;
+use super::capture::unverified::UnverifiedBatch;
 use super::latency::tracker::LatencyTracker;
 use crate::facts::{ClientKey, ForwardedClient, PartitionKey, RequestInfo};
 use crate::thresholds::STALE;
@@ -64,6 +65,8 @@ pub struct PendingRequest {
     pub partitions: Option<Box<RequestedPartitions>>,
     /// The topics that the response must have. `None` unless the request is Metadata, and lists topics.
     pub topics: Option<Box<RequestedTopics>>,
+    /// The batches of a Produce request that were too large to verify.
+    pub(crate) unverified: Option<Box<SmallVec<UnverifiedBatch, 1>>>,
     /// The offsets of a pipelined Fetch request. They only apply once the earlier requests have had their responses.
     pub(crate) fetch_offsets: Box<[FetchOffsetChange]>,
     /// `None` unless the exchange may turn out to be idle.

@@ -1,10 +1,12 @@
 //! Records whether a connection is still read correctly, and the results of the protocol checks.
 
+use foldhash::HashSet;
 use kraft_protocol::bytes::Fault;
 use kraft_protocol::util::FindingId;
 
 use super::{DecodedPdu, first_fatal_fault};
 use crate::facts::PartitionEntry;
+use crate::model::capture::unverified::UnverifiedBatch;
 use crate::model::connection::PendingRequest;
 use crate::model::connection::validation::LastViolation;
 use crate::state::State;
@@ -66,6 +68,28 @@ impl DecodedPdu<'_> {
         let validation = &mut state.connection_mut(self.pdu.connection).validation;
         validation.fatal_violation = Some(violation);
         validation.last_violation = Some(LastViolation::Reported(self.dissection.direction));
+    }
+
+    /// Records that the batch for this partition of a Produce request was too large to verify.
+    pub fn record_unverified_batch(&self, partition: &PartitionEntry, pending: &mut PendingRequest, state: &mut State) {
+        let batch = UnverifiedBatch::of(partition);
+        state.capture.unverified.on_sent(batch, self.pdu.frame.frame);
+        pending.unverified.get_or_insert_default().push(batch);
+    }
+
+    /// Records which unverified batches a Produce response accepts. Does nothing for other messages.
+    pub fn record_accepted_batches(&self, state: &mut State) {
+        let exchange = self.new_pdu.exchange.as_ref();
+        let Some(batches) = exchange.and_then(|exchange| exchange.fact.unverified.as_deref()) else {
+            return;
+        };
+        let results = self.partitions.iter().filter(|result| !result.has_error());
+        let accepted: HashSet<_> = results.map(PartitionEntry::key).collect();
+        for &batch in batches {
+            if accepted.contains(&batch.partition) {
+                state.capture.unverified.on_accepted(batch);
+            }
+        }
     }
 
     /// Records that a broker drops the batches of this partition without an error.

@@ -118,12 +118,57 @@ fn partitions_share_one_budget_whose_end_only_verify_reports() {
 }
 
 #[test]
+fn a_produced_batch_that_is_too_large_to_verify_only_passes_if_a_response_accepts_it() {
+    const NOT_LEADER: i16 = 6;
+    let not_read_after = |steps: fn(&mut Conversation)| {
+        let mut conversation = Conversation::new();
+        conversation.produce(1, valid_batch(1), 0);
+        steps(&mut conversation);
+        let report = conversation.report();
+        assert_eq!(report.verdict == Verdict::Ok, report.not_read.is_empty(), "{report}");
+        Vec::from_iter(report.not_read.iter().map(|entry| (entry.reason, entry.count)))
+    };
+    let one_batch = [(NotReadReason::Limit, 1)];
+
+    assert_eq!(not_read_after(|it| it.produce(2, large_batch(), 0)), []);
+    let without_acks = not_read_after(|it| it.request(&produce_request(2, 0, large_batch())));
+    assert_eq!(without_acks, one_batch);
+    let unanswered = not_read_after(|it| it.request(&produce_request(2, 1, large_batch())));
+    assert_eq!(unanswered, one_batch);
+    assert_eq!(not_read_after(|it| it.produce(2, large_batch(), NOT_LEADER)), one_batch);
+    let retried = not_read_after(|it| {
+        it.produce(2, large_batch(), NOT_LEADER);
+        it.produce(3, large_batch(), 0);
+    });
+    assert_eq!(retried, []);
+    let followed_by_another = not_read_after(|it| {
+        it.request(&produce_request(2, 0, large_batch()));
+        it.produce(3, valid_batch(3), 0);
+    });
+    assert_eq!(followed_by_another, one_batch);
+}
+
+#[test]
+fn without_verification_a_large_batch_needs_no_response() {
+    let mut conversation = Conversation::new();
+    conversation.request(&produce_request(1, 0, large_batch()));
+    let reader = Reader::new().stream("", std::io::Cursor::new(conversation.finish()));
+    let report = reader.no_verify().report().expect("it is a capture");
+    assert_eq!(report.verdict, Verdict::Ok, "{report}");
+}
+
+#[test]
 fn checksums_are_still_checked_after_the_budget_is_spent() {
     let empty_records = Framing::Zstd.compress(&record(0, b"").repeat(4000));
     let mut damaged = batch_with_payload(2_000_000, 0, 1, &record(0, b"a"));
     *damaged.last_mut().expect("it has a record") ^= 1;
     let records = [batch_with_payload(1_000_000, 4, 4000, &empty_records), damaged].concat();
     assert!(has_invalid_batch(&report_of_fetch(1, &records, |reader| reader)));
+}
+
+/// A batch whose record exceeds the limits of decompression.
+fn large_batch() -> Vec<u8> {
+    batch_with_payload(0, 4, 1, &Framing::Zstd.compress(&record(0, &vec![0; 20_000_000])))
 }
 
 /// Fetch v4 from offset 0 of orders-0.

@@ -1,0 +1,65 @@
+//! The produced batches that were too large to verify. A broker validates the records of a batch before it accepts them,
+//! so only its response shows that such a batch is valid.
+
+use std::hash::BuildHasher;
+
+use foldhash::fast::FixedState;
+use kraft_protocol::util::BoundedMap;
+
+use super::coverage::count_with_example;
+use crate::facts::{PartitionEntry, PartitionKey};
+
+/// The maximum number of batches that can still be accepted. Older ones count as never accepted.
+const MAX_WAITING: usize = 100_000;
+
+/// A batch in a Produce request whose records were not verified.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct UnverifiedBatch {
+    pub(crate) partition: PartitionKey,
+    /// The hash of its bytes. If a retry with the same bytes is accepted, the earlier attempts were valid, too.
+    hash: u64,
+}
+
+impl UnverifiedBatch {
+    /// The batch that a Produce request has for a partition.
+    pub(crate) fn of(partition: &PartitionEntry) -> UnverifiedBatch {
+        UnverifiedBatch {
+            partition: partition.key(),
+            hash: FixedState::default().hash_one(partition.batches()),
+        }
+    }
+}
+
+/// The unverified batches that no response has accepted.
+#[derive(Debug, Default)]
+pub struct UnverifiedBatches {
+    /// The frame in which each batch was first sent, by its hash.
+    waiting: BoundedMap<u64, u32, MAX_WAITING>,
+    /// The number of batches that were evicted from `waiting`, and the frame of the first one.
+    evicted: Option<(u64, u32)>,
+}
+
+impl UnverifiedBatches {
+    /// Records that a batch was sent in this frame.
+    pub(crate) fn on_sent(&mut self, batch: UnverifiedBatch, frame: u32) {
+        if self.waiting.get(&batch.hash).is_none()
+            && let Some((_, evicted_frame)) = self.waiting.insert(batch.hash, frame)
+        {
+            count_with_example(&mut self.evicted, evicted_frame);
+        }
+    }
+
+    /// Records that a response has accepted a batch.
+    pub(crate) fn on_accepted(&mut self, batch: UnverifiedBatch) {
+        self.waiting.remove(&batch.hash);
+    }
+
+    /// The number of batches, and the frame of the first one; `None` if there are none.
+    pub fn count_and_frame(&self) -> Option<(u64, u32)> {
+        let mut counter = self.evicted;
+        for &frame in self.waiting.values() {
+            count_with_example(&mut counter, frame);
+        }
+        counter
+    }
+}
