@@ -97,7 +97,7 @@ pub use model::partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNO
 pub use model::partition::truncation::{Logs, Truncation};
 pub use model::timeline::changes::{BrokerChange, Change, ChangeId, ElectionRound, GroupChange};
 pub use model::timeline::cluster_changes::{Author, MAX_CLUSTER_CHANGES, MAX_LISTED, RecordedChange};
-pub use query::capture::{LastTraffic, Senders};
+pub use query::capture::{CapturedPeers, LastTraffic, Senders};
 pub use query::consumer_lag::CurrentOffsets;
 pub use query::departed::ClientsAndGroups;
 pub use query::member_fetches::MemberFetches;

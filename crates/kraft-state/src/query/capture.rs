@@ -3,7 +3,7 @@
 //! Something that was not seen only proves anything if the capture would have shown it. The engine asks this module
 //! before it accepts such a claim.
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Endpoint, FrameRef, Name, PduId, TimeDelta, Timestamp};
 
 use crate::facts::ClientKey;
@@ -146,5 +146,58 @@ impl LastTraffic {
     /// The time of the last packet between a server and any client. `None` without TCP headers.
     pub fn of_server(&self, server: Endpoint) -> Option<Timestamp> {
         self.by_server.get(&server).copied()
+    }
+}
+
+/// Which hosts the capture shows talking to which servers. That tells the capture of a client's host, which has its
+/// requests to all brokers, from the capture of one broker.
+#[derive(Debug, Default)]
+pub struct CapturedPeers {
+    /// The servers that have responded to each host.
+    servers: HashMap<Name, HashSet<Endpoint>>,
+    /// The hosts with which each host has exchanged messages, as a client or as a server.
+    peers: HashMap<Name, HashSet<Name>>,
+    /// For each server, the highest number of brokers that one of its clients was last told of.
+    broker_counts: HashMap<Endpoint, usize>,
+}
+
+impl CapturedPeers {
+    /// Reads all connections, so call it once for many questions.
+    pub fn of(state: &State) -> CapturedPeers {
+        let mut captured = CapturedPeers::default();
+        for connection in state.connections() {
+            let Some(server) = connection.server() else { continue };
+            if !connection.usage.is_served || connection.is_copy() {
+                continue;
+            }
+            let host = connection.endpoints[connection.likely_client() as usize].host;
+            captured.servers.entry(host).or_default().insert(server);
+            captured.peers.entry(host).or_default().insert(server.host);
+            captured.peers.entry(server.host).or_default().insert(host);
+        }
+        for (key, client) in state.clients.all.iter() {
+            let Some(brokers) = &client.brokers else { continue };
+            for server in state.connections_of(key).filter_map(Connection::server) {
+                let count = captured.broker_counts.entry(server).or_default();
+                *count = brokers.count.max(*count);
+            }
+        }
+        captured
+    }
+
+    /// Whether the capture seems to be that of one of several brokers, so that it lacks what a client of that `server`
+    /// on `host` sends to the others.
+    pub fn is_at_one_broker(&self, host: Name, server: Endpoint) -> bool {
+        let has_other_peers = self.peers.get(&server.host).is_some_and(|peers| peers.len() > 1);
+        has_other_peers && !self.has_several_servers(host) && self.broker_counts.get(&server) != Some(&1)
+    }
+
+    /// Whether the cluster of `server` is known to have other brokers, and the capture shows `host` with none of them.
+    pub fn lacks_listed_brokers(&self, host: Name, server: Endpoint) -> bool {
+        !self.has_several_servers(host) && self.broker_counts.get(&server) > Some(&1)
+    }
+
+    fn has_several_servers(&self, host: Name) -> bool {
+        self.servers.get(&host).is_some_and(|servers| servers.len() > 1)
     }
 }

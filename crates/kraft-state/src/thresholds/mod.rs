@@ -103,6 +103,13 @@ pub const NODE_RETRY_INTERVAL: TimeDelta = TimeDelta::from_millis(700);
 /// A client that waits for a broker requests metadata more often than this. A health check is slower.
 pub const BOOTSTRAP_INTERVAL: TimeDelta = TimeDelta::from_millis(2500);
 
+/// A producer that waits for metadata asks at least this often on average. Libraries back off for at most a second
+/// (`retry.backoff.max.ms`).
+pub const METADATA_RETRY_INTERVAL: TimeDelta = TimeDelta::from_millis(1250);
+
+/// Monitoring tools poll at most once a second. The mean interval of a timer may be slightly shorter.
+pub const SHORTEST_MONITORING_INTERVAL: TimeDelta = TimeDelta::from_millis(980);
+
 /// A voter without a leader stops fetching within this time, in order to request votes.
 pub const VOTER_SILENCE: TimeDelta = TimeDelta::from_secs(3);
 

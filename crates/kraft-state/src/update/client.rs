@@ -6,17 +6,22 @@ use foldhash::HashSet;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::{CREATE_TOPICS_RESPONSE, FIND_COORDINATOR_REQUEST, OFFSET_FETCH_REQUEST};
 use kraft_protocol::util::{Endpoint, Name, NameKind, TimeDelta};
-use kraft_protocol::views::{FindCoordinatorResponse, MetadataResponse};
+use kraft_protocol::views::{FindCoordinatorResponse, MetadataRequest, MetadataResponse, View};
 
 use super::topic_names::record_topic_names;
 use crate::facts::{BrokerAddress, BrokerList, Facts, IsrUpdate, RequestInfo, metadata};
-use crate::model::client::{BootstrapAttempts, RejectedForward, TransactionalProducer};
+use crate::model::client::{BootstrapAttempts, RejectedForward, TopicRequests, TransactionalProducer};
+use crate::model::occurrences::Occurrences;
 use crate::model::partition::replicas::{IsrReport, IsrSource};
 use crate::model::partition::topic::{PERSISTENT_ERRORS, UNKNOWN_TOPIC};
 use crate::state::State;
+use crate::thresholds::{BOOTSTRAP_INTERVAL, SAME_EVENT};
 
 /// Applies a request that looks up a topic, a group or a transactional id. Returns the data to keep for its response.
 pub(super) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo {
+    if let Some(request) = facts.message.cast() {
+        count_topic_request(facts, request, state);
+    }
     let Some(name) = metadata::lookup_key(facts.message, &state.names) else {
         return RequestInfo::Other;
     };
@@ -32,6 +37,48 @@ pub(super) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo
     } else {
         RequestInfo::Other
     }
+}
+
+/// Adds a Metadata request to the [`TopicRequests`] of its client, or starts new ones.
+fn count_topic_request(facts: &Facts, request: MetadataRequest, state: &mut State) {
+    // Each new connection may begin with such requests, as with a tool that is started in a loop.
+    let opened_at = state.connection(facts.connection).usage.first_request_at;
+    if opened_at.is_none_or(|time| facts.now - time < SAME_EVENT) {
+        return;
+    }
+    let topics = || request.topics().filter_map(|topic| topic.name());
+    let Some(first_topic) = topics().next() else { return };
+
+    let mut run = ongoing_topic_requests(facts, state).unwrap_or_else(|| TopicRequests {
+        topic: state.names.intern(NameKind::Topic, first_topic),
+        requests: Occurrences::empty_at(facts.pdu_ref()),
+        allows_creation: false,
+    });
+    let topic = state.names.bytes(run.topic);
+    if !topics().any(|name| *name == *topic) {
+        return;
+    }
+    run.requests.record(facts.pdu_ref());
+    // Before version 4, each request allows it.
+    run.allows_creation = request.allow_auto_topic_creation().unwrap_or(true);
+    match &mut state.clients.all.entry(facts.client).topic_requests {
+        Some(known) => **known = run,
+        unknown => *unknown = Some(Box::new(run)),
+    }
+}
+
+/// The [`TopicRequests`] of the sender of a message. Returns `None` if it has paused or worked since the last of them.
+fn ongoing_topic_requests(facts: &Facts, state: &State) -> Option<TopicRequests> {
+    let client = state.clients.get(facts.client)?;
+    let run = *client.topic_requests.as_deref()?;
+    let last_at = run.requests.last.time;
+    let has_worked = state
+        .activity_of(client)
+        .any(|(_, work)| work.last_request_at >= last_at);
+    if has_worked || facts.now - last_at > BOOTSTRAP_INTERVAL {
+        return None;
+    }
+    Some(run)
 }
 
 /// Records the names of the topic ids in a response, and that newly created topics are no longer missing.
@@ -60,6 +107,10 @@ pub(super) fn on_metadata_response(facts: &Facts, response: MetadataResponse, st
     let view = state.cluster_view_mut(facts.connection);
     view.has_racks = view.has_racks.max(metadata::has_racks(response));
     count_bootstrap_attempt(facts, state);
+    if !facts.errors.is_empty() {
+        // The client has a good reason to ask again.
+        state.clients.all.entry(facts.client).topic_requests = None;
+    }
     if facts.is_complete {
         record_cluster(facts, response, state);
         for topic in Vec::from_iter(metadata::listed_topics(response, &state.names)) {

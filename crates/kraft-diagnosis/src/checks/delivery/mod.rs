@@ -1,5 +1,6 @@
 //! Delivery works if each record is acknowledged, written once, and read once, and if the committed offsets follow.
 
+mod metadata_loop;
 mod position;
 mod producer;
 pub(crate) mod reader;
@@ -16,6 +17,7 @@ use crate::{FailureSink, Finalizer, Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
+    metadata_loop::RULES,
     position::RULES,
     producer::RULES,
     reader::RULES,
@@ -25,9 +27,12 @@ pub(super) static RULES: &[&[&Rule]] = &[
     truncation::RULES,
 ];
 
-/// Checks a message, if it is a Produce response or belongs to a Fetch.
+/// Checks what a message shows about the progress of a producer or a consumer.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     let facts = context.facts;
+    if out.engine().depth.prepares_report() {
+        metadata_loop::on_message(context, out);
+    }
     if facts.kind.id == FETCH_RESPONSE.id && facts.quorum_message.is_none() {
         position::on_response(context, out);
         transactions::on_fetch_response(context, out);
@@ -53,6 +58,7 @@ pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mu
 
 /// Adds the readers that do not advance, and the records that are lost.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+    metadata_loop::at_end(state, out);
     transactions::at_end(state, out);
     producer::at_end(state, out);
     position::at_end(state, out);

@@ -34,6 +34,8 @@ pub struct Client {
     pub coordinator_group: Option<Name>,
     /// The latest run of Metadata requests without long pauses.
     pub bootstrap: Option<BootstrapAttempts>,
+    /// The latest run of Metadata requests for a topic during which the client has done nothing else.
+    pub topic_requests: Option<Box<TopicRequests>>,
     /// The group membership, if the client has sent a request to a group.
     pub membership: Option<Membership>,
     /// The client library, according to the last ApiVersions request; `None` if none was captured.
@@ -55,7 +57,7 @@ pub struct Client {
     pub is_served: bool,
     /// The controller listener that has responded to the client's ApiVersions requests, and those responses.
     pub controller_contact: Option<Box<(Endpoint, Occurrences<PduRef>)>>,
-    /// The Fetch responses to the client.
+    /// The Fetch or ShareFetch responses to the client.
     pub fetches: Option<FetchHistory>,
     /// The last Produce request.
     pub(crate) last_produce: Option<PduRef>,
@@ -112,6 +114,11 @@ impl Client {
         if other.last_produced == [Some(topic); 2] {
             other.topic_in_both.get_or_insert(topic);
         }
+    }
+
+    /// Whether the client has sent records, or has obtained a producer id.
+    pub const fn is_producer(&self) -> bool {
+        self.last_produce.is_some() || (self.has_producer_id_or_coordinator && self.coordinator_group.is_none())
     }
 
     /// The client's group, or `None` unless it is a member of exactly one.
@@ -172,6 +179,17 @@ impl BootstrapAttempts {
     pub fn is_ongoing(&self, now: Timestamp) -> bool {
         now - self.last_at <= TimeDelta::from_secs(10)
     }
+}
+
+/// A run of Metadata requests that name one topic, without long pauses, errors or workload requests in between.
+#[derive(Clone, Copy, Debug)]
+pub struct TopicRequests {
+    /// The first topic in the first request. Each request may name others, too.
+    pub topic: Name,
+    /// The requests.
+    pub requests: Occurrences<PduRef>,
+    /// Whether the last request lets the broker create the topic. Producers allow that, and most admin clients do not.
+    pub allows_creation: bool,
 }
 
 /// A request that a broker has forwarded to a controller that is not the active one.

@@ -1,5 +1,6 @@
 //! Tests of the checks in `kraft_diagnosis::checks::delivery`.
 
+mod metadata_loop;
 mod position;
 mod producer;
 mod reader;
@@ -29,6 +30,7 @@ pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("last_record_read_again", "captures/faults/symptom-commit-off-by-one.pcap"),
     Example::capture("log_truncated", "captures/faults/symptom-unclean-election.pcap"),
     Example::capture("lost_in_unclean_election", "captures/faults/symptom-unclean-election.pcap"),
+    Example::capture("metadata_loop", "captures/faults/only-metadata.pcap.zst"),
     Example::capture("never_commits", "captures/faults/symptom-never-commits.pcap"),
     Example::capture("produce_unanswered", "captures/verdicts/producer-deadlock.pcap.zst"),
     Example::capture("offset_rewind", "captures/faults/commit-backwards.pcap.zst"),
