@@ -23,7 +23,7 @@ use crate::model::partition::truncation::{Logs, Truncation};
 use crate::state::{State, Transition};
 
 /// The history of a client after one more Fetch response.
-fn fetch_history(previous: Option<FetchHistory>, facts: &Facts, has_redirect: bool) -> FetchHistory {
+pub(super) fn fetch_history(previous: Option<FetchHistory>, facts: &Facts, has_redirect: bool) -> FetchHistory {
     let last = facts.pdu_ref();
     let mut usual_pause = UsualDelay::default();
     if let Some(previous) = previous {
