@@ -2,18 +2,19 @@
 
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::{
-    HEARTBEAT_RESPONSE, JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, OFFSET_COMMIT_RESPONSE,
-    SHARE_GROUP_HEARTBEAT_RESPONSE, SYNC_GROUP_RESPONSE,
+    HEARTBEAT_RESPONSE, JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, OFFSET_COMMIT_RESPONSE, SYNC_GROUP_RESPONSE,
 };
 use kraft_protocol::util::{BoundedMap, Name, NameKind};
 
 use super::group_history::{record_lag, record_state};
+use super::progress::fetch_history;
 use super::rebalance;
 use crate::facts::group::{
     DUPLICATE_INSTANCE_ERRORS, GroupProtocol, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
 };
 use crate::facts::{
-    DescribedGroup, Facts, GroupRequest, GroupResponse, LeavingMember, MemberAction, MemberId, PendingGroupRequest,
+    DescribedGroup, Facts, GroupRequest, GroupResponse, LeavingMember, MemberAction, MemberId, PartitionEntry,
+    PendingGroupRequest,
 };
 use crate::model::client::Membership;
 use crate::model::group::consumer_group::{Assignment, Coordinator};
@@ -157,6 +158,7 @@ fn new_member(request: &PendingGroupRequest, facts: &Facts) -> GroupMember {
         timeouts: request.timeouts,
         first_request: facts.request.unwrap_or(facts.id),
         began: request.time,
+        first_message: facts.pdu_ref(),
         is_join_captured: request.is_join,
         last_error: None,
         last_request: facts.pdu_ref(),
@@ -236,10 +238,8 @@ pub(super) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
         if (assigned.is_some() || response.may_hide_assignment())
             && let Some(id) = request.member.or_else(|| MemberId::of(response.member_id))
         {
-            let is_shared = facts.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id;
-            let at = if is_shared { None } else { Some(facts.pdu_ref()) };
             let group = state.groups.entry(request.group);
-            group.members.record_assignment(id, assigned, at);
+            group.members.record_assignment(id, assigned, facts.pdu_ref());
         }
     } else {
         rebalance::on_error(facts, request, response, state);
@@ -367,6 +367,19 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
             .timeline
             .changes
             .record(facts.id, Change::Group(request.group, GroupChange::Rebalanced));
+    }
+}
+
+/// Records that a share consumer fetches, and whether its group has received records.
+pub(super) fn on_share_fetch_response(facts: &Facts, state: &mut State) {
+    let client = state.clients.all.entry(facts.client);
+    client.fetches = Some(fetch_history(client.fetches, facts, false));
+
+    let Some(name) = client.group() else { return };
+    let name = state.group_on(facts.connection, name);
+    if let Some(group) = state.groups.all.get_mut(&name) {
+        let mut acquired = facts.partitions.iter().flat_map(PartitionEntry::acquired_records);
+        group.has_received |= acquired.next().is_some();
     }
 }
 

@@ -197,6 +197,7 @@ fn apply_other(facts: &Facts, state: &mut State) -> RequestInfo {
         Body::OffsetFetchResponse(_) | Body::ListOffsetsResponse(_) if facts.is_too_late => {}
         Body::OffsetFetchResponse(response) => progress::on_offset_fetch_response(facts, response, state),
         Body::ListOffsetsResponse(response) => progress::on_list_offsets_response(facts, response, state),
+        Body::ShareFetchResponse(_) if !facts.is_too_late => group::on_share_fetch_response(facts, state),
         Body::DescribeGroupsResponse(response) => {
             group::on_descriptions(facts, described_groups(response.into(), &state.names), state);
         }

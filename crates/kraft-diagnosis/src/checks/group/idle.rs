@@ -1,13 +1,16 @@
 //! A group member has no partitions, or does not fetch the partitions that it has.
 
+use std::cell::LazyCell;
+
 use kraft_net::Exchange;
-use kraft_protocol::schema::messages::{
-    FETCH_REQUEST, HEARTBEAT_REQUEST, LIST_OFFSETS_REQUEST, SHARE_GROUP_HEARTBEAT_RESPONSE,
-};
-use kraft_protocol::util::{Name, NameKind, PduRef};
+use kraft_protocol::schema::messages::{FETCH_REQUEST, HEARTBEAT_REQUEST, LIST_OFFSETS_REQUEST};
+use kraft_protocol::util::{Name, NameKind, PduRef, TimeDelta};
+use kraft_state::facts::group::GroupProtocol;
 use kraft_state::facts::{GroupResponse, PendingGroupRequest};
-use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, STALE};
-use kraft_state::{Client, Connection, FetchHistory, GroupMember, MemberFetches, State};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, STALE};
+use kraft_state::{
+    CapturedPeers, Client, Connection, ConsumerGroup, FetchHistory, GroupMember, MemberFetches, State, is_fetch_api,
+};
 
 use super::leaving::is_settled;
 use crate::checks::context::Context;
@@ -19,12 +22,13 @@ use crate::{
 
 rules! {
     /// Fires when a consumer keeps getting successful responses from its group coordinator for a sustained period while
-    /// its assignment is empty. Share groups and Kafka Connect workers do not count. This is normal for a standby
-    /// consumer in a group with more members than partitions.
+    /// its assignment is empty. Kafka Connect workers do not count. This is normal for a standby consumer in a group with
+    /// more members than partitions.
     problem MEMBER_WITHOUT_PARTITION = "member_without_partition", "Consumer has no partition", state;
     /// Fires when a member of a stable group has partitions and keeps sending heartbeats, but has neither fetched nor
     /// advanced a committed offset for an unusually long time. The consumer may just have paused its partitions, or be
-    /// working through a slow batch.
+    /// working through a slow batch. A share group has no standby members, so there it also fires if the assignment was not
+    /// captured.
     problem MEMBER_IDLE = "member_idle", "Consumer sends heartbeats but does not fetch", state;
     /// Fires when a StreamsGroupHeartbeat response has the status MISSING_SOURCE_TOPICS. This can happen briefly if the
     /// application is started just before its source topics are created.
@@ -34,6 +38,14 @@ rules! {
     /// 0.10 clients, but still no Fetch some time later. It may just have paused its partitions.
     note NO_COMMON_VERSION = "no_common_version", Warn, Sequence,
         "Consumer likely supports no version of Fetch that Kafka 4 accepts";
+}
+
+/// The remedy for a member of a share group that may have no partition. Members share partitions, so their number is no reason.
+const CHECK_SHARE_STATE: &str = "Check that its topics exist, and that __share_group_state does: with fewer than three brokers, \
+    that needs a lower share.coordinator.state.topic.replication.factor and share.coordinator.state.topic.min.isr";
+
+fn is_share_group(group: &ConsumerGroup) -> bool {
+    group.protocol == Some(GroupProtocol::Share)
 }
 
 /// Checks whether a member has a partition after a successful response.
@@ -51,7 +63,7 @@ pub(super) fn on_success(
     let Some(known) = context.state.groups.all.get(&group).filter(|known| !known.has_workers) else {
         return;
     };
-    if facts.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id || !facts.is_complete {
+    if !facts.is_complete {
         return;
     }
     let assigned = response.assigned_partitions(&context.state.names);
@@ -68,7 +80,9 @@ pub(super) fn on_success(
             group,
             long = Extent::HowLong
         );
-        let remedy = if known.members.is_any_live_except(request.member, facts.now) {
+        let remedy = if is_share_group(known) {
+            CHECK_SHARE_STATE
+        } else if known.members.is_any_live_except(request.member, facts.now) {
             "Compare the number of members with the number of partitions that they subscribe to"
         } else {
             "Check that the subscription matches an existing topic, and whether other members have all its partitions"
@@ -77,9 +91,11 @@ pub(super) fn on_success(
         let failure = Failure::new(&MEMBER_WITHOUT_PARTITION, facts.pdu_ref())
             .saying(text, remedy)
             .of_client(facts.client);
+        // A share group only assigns a partition after it has initialized its state, which takes a few heartbeats.
+        let grace = if is_share_group(known) { MIN_OUTAGE_TIME } else { STALE };
         out.failure(
             Component::Group(group),
-            failure.normal_for(STALE).given(Circumstance::MayBeIntended),
+            failure.normal_for(grace).given(Circumstance::MayBeIntended),
         );
     }
 }
@@ -103,9 +119,16 @@ fn describe_subscription(member: &GroupMember) -> Option<Sentence> {
 /// Adds the first idle member of each stable group.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.resolve(&[&SOURCE_TOPICS_MISSING], is_settled);
+    let peers = LazyCell::new(|| CapturedPeers::of(state));
     for (name, group) in state.groups.current().filter(|(_, group)| group.rebalance.is_none()) {
+        // A share consumer sends no other request that would tell where the capture was taken.
+        let shows_host = |member: &GroupMember| {
+            let host = member.client.host;
+            let is_partial = |server| peers.is_at_one_broker(host, server) || peers.lacks_listed_brokers(host, server);
+            is_share_group(group) && !state.connection(member.connection).server().is_none_or(is_partial)
+        };
         for member in group.live_members(state.now) {
-            if let Some(failure) = idle_member(name, member, state) {
+            if let Some(failure) = idle_member(name, member, shows_host, state) {
                 record_idle(name, member, failure, state, out);
                 break;
             }
@@ -126,7 +149,7 @@ pub(super) fn follow_member(group: Name, member: &GroupMember, state: &State, ou
         let is_same_client = idle.attributes.client == Some(member.client);
         has_worked && (has_taken_over || (is_same_client && !has_idle_twin(group, member, state)))
     });
-    if let Some(failure) = idle_member(group, member, state) {
+    if let Some(failure) = idle_member(group, member, |_| false, state) {
         record_idle(group, member, failure, state, out);
     }
 }
@@ -138,7 +161,7 @@ fn has_idle_twin(name: Name, member: &GroupMember, state: &State) -> bool {
     };
     group.members.recent().any(|(_, other)| {
         let is_twin = other.client == member.client && other.first_request != member.first_request;
-        is_twin && !other.is_session_expired(state.now) && idle_member(name, other, state).is_some()
+        is_twin && !other.is_session_expired(state.now) && idle_member(name, other, |_| false, state).is_some()
     })
 }
 
@@ -151,15 +174,17 @@ fn record_idle(group: Name, member: &GroupMember, failure: Failure, state: &Stat
 }
 
 /// The failure of a member that has partitions, but has neither fetched nor advanced its commits for unusually long.
-fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failure> {
+/// `shows_host` tells whether the capture has all requests of the member's host, in case its own requests leave that open.
+fn idle_member(
+    group: Name,
+    member: &GroupMember,
+    shows_host: impl Fn(&GroupMember) -> bool,
+    state: &State,
+) -> Option<Failure> {
+    let is_shared = state.groups.all.get(&group).is_some_and(is_share_group);
     let client = state.clients.get(member.client)?;
     let fetches = state.fetches_of(member);
-    let signs_of_work = [
-        fetches.history.map(|history| history.last),
-        member.assigned.map(|(_, response)| response),
-        member.last_advance,
-    ];
-    let since = signs_of_work.into_iter().flatten().max_by_key(|sign| sign.pdu)?;
+    let since = last_sign_of_work(member, &fetches, is_shared)?;
     let pause = member.last_request.time - since.time;
     // Some consumers take long for each batch.
     let is_usual = pause < STALE
@@ -171,7 +196,7 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     }
     let has_partitions = match member.assigned {
         Some((count, _)) => count > 0,
-        None => member.last_advance.is_some() || (client.group().is_some() && client.fetches.is_some()),
+        None => is_shared || member.last_advance.is_some() || (client.group().is_some() && client.fetches.is_some()),
     };
     if !has_partitions || may_be_waiting(member, client, &fetches, since, state) {
         return None;
@@ -182,20 +207,21 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     if fetches.is_separate() && !has_stayed {
         return None;
     }
-    let is_visible = has_stayed || would_show_fetches(client, member, state);
+    let is_visible = has_stayed || would_show_fetches(client, member, state) || shows_host(member);
     let coordinator = state.connection(member.connection).server();
     if !is_visible && coordinator.is_none_or(|server| state.endpoints.cluster_view(server).has_traffic) {
         return None;
     }
-    let remedy = "Check the consumer log, and take a thread dump";
+    let (start, remedy) = describe_start(member, since, is_shared);
     let failure = Failure::new(&MEMBER_IDLE, member.last_request)
-        .shown_by(since, "Last fetch, commit or assignment of the consumer")
+        .shown_by(since, start)
         .shown_by(
             member.last_request,
             "The consumer is still a member, but has not fetched since",
         )
-        .saying(describe_idle(group, member, &fetches), remedy)
+        .saying(describe_idle(group, member, &fetches, is_shared), remedy)
         .since(since)
+        .normal_for(if is_shared { MIN_OUTAGE_TIME } else { TimeDelta::ZERO })
         .of_client(member.client)
         .lasting(Persistence::Final)
         .given(Circumstance::MayBeIntended)
@@ -207,7 +233,34 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     Some(failure)
 }
 
-fn describe_idle(group: Name, member: &GroupMember, fetches: &MemberFetches) -> Sentence {
+/// The last fetch, assignment or advancing commit of a member. Each member of a share group should fetch, so one without
+/// any of these is idle from its first captured message.
+fn last_sign_of_work(member: &GroupMember, fetches: &MemberFetches, is_shared: bool) -> Option<PduRef> {
+    let signs = [
+        fetches.history.map(|history| history.last),
+        member.assigned.map(|(_, response)| response),
+        member.last_advance,
+        is_shared.then_some(member.first_message),
+    ];
+    signs.into_iter().flatten().max_by_key(|sign| sign.pdu)
+}
+
+/// The words for the message `since` which a member is idle, and the remedy.
+fn describe_start(member: &GroupMember, since: PduRef, is_shared: bool) -> (&'static str, &'static str) {
+    if is_shared && since == member.first_message && member.assigned.is_none() {
+        (
+            "First heartbeat of the consumer, which may have no partition",
+            CHECK_SHARE_STATE,
+        )
+    } else {
+        (
+            "Last fetch, commit or assignment of the consumer",
+            "Check the consumer log, and take a thread dump",
+        )
+    }
+}
+
+fn describe_idle(group: Name, member: &GroupMember, fetches: &MemberFetches, is_shared: bool) -> Sentence {
     let which = match member.partitions.as_deref() {
         Some(&[target, ..]) if fetches.is_separate() => Some(say!(
             ". Of the consumers with this client id, it is the one with {target}",
@@ -216,7 +269,8 @@ fn describe_idle(group: Name, member: &GroupMember, fetches: &MemberFetches) -> 
         _ => None,
     };
     say!(
-        "{who} sends heartbeats to group {group}, but the capture has no Fetch from it {long}{which}",
+        "{who} sends heartbeats to group {group}, but the capture has no {api} from it {long}{which}",
+        api = if is_shared { "ShareFetch" } else { "Fetch" },
         which,
         who = consumer(member.client),
         group,
@@ -234,7 +288,7 @@ fn may_be_waiting(
 ) -> bool {
     let mut connections = state.connections_of(member.client).filter(|it| fetches.includes(it));
     let may_be_fetching = connections.any(|connection| {
-        let is_fetch = |request: &Exchange<_>| request.api.0 == FETCH_REQUEST.key;
+        let is_fetch = |request: &Exchange<_>| is_fetch_api(request.api.0);
         let has_open_fetch = connection.exchanges.next_expected().is_some_and(is_fetch);
         if connection.is_closed() {
             // A client that has just given up on a Fetch request needs time to connect again.
@@ -249,7 +303,7 @@ fn may_be_waiting(
     let has_asked = state
         .activity_of(client)
         .filter(|(connection, _)| fetches.includes(connection))
-        .any(|(_, work)| work.api.0 == FETCH_REQUEST.key && work.last_request_at - since.time >= STALE);
+        .any(|(_, work)| is_fetch_api(work.api.0) && work.last_request_at - since.time >= STALE);
     may_be_fetching || has_asked || state.awaited_by(member.client, state.now - STALE).is_some()
 }
 

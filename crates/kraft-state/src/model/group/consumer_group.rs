@@ -44,7 +44,7 @@ pub struct ConsumerGroup {
     pub assignor: Option<Name>,
     /// Whether the members are known not to be consumers, like the workers of Kafka Connect.
     pub has_workers: bool,
-    /// Whether a Fetch response to the group has had records.
+    /// Whether a Fetch or ShareFetch response to the group has had records.
     pub has_received: bool,
     /// The broker that coordinates the group.
     pub(crate) coordinator: Coordinator,

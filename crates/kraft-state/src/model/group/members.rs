@@ -21,6 +21,8 @@ pub struct GroupMember {
     pub first_request: PduId,
     /// The time of `first_request`.
     pub began: Timestamp,
+    /// The message that has added the member: `first_request`, or its response.
+    pub first_message: PduRef,
     /// Whether `first_request` is the one with which the member joined.
     pub is_join_captured: bool,
     /// The code of an error that the member has got since its last successful heartbeat or join.
@@ -31,7 +33,7 @@ pub struct GroupMember {
     pub(crate) joining_since: Option<Timestamp>,
     /// The connection of `last_request`.
     pub connection: ConnectionId,
-    /// The number of assigned partitions, and the response with the assignment. `None` in a share group.
+    /// The number of assigned partitions, and the response with the assignment.
     pub assigned: Option<(u32, PduRef)>,
     /// The partitions of the member's latest assignment, sorted; `None` if that was not captured. A topic may be the
     /// placeholder of an id.
@@ -143,18 +145,17 @@ impl GroupMembers {
         self.record(id, member)
     }
 
-    /// Records an assignment, if the member is known. `response` is `None` if the partitions are shared with others.
+    /// Records an assignment, if the member is known.
     pub(crate) fn record_assignment(
         &mut self,
         id: MemberId,
         partitions: Option<Arc<[TopicPartition]>>,
-        response: Option<PduRef>,
+        response: PduRef,
     ) {
         if let Some(member) = self.by_id.get_mut(&id) {
             member.assigned = partitions
                 .as_ref()
-                .map(|partitions| partitions.len() as u32)
-                .zip(response);
+                .map(|partitions| (partitions.len() as u32, response));
             member.partitions = partitions;
         }
     }

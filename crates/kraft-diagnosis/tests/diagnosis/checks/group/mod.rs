@@ -4,6 +4,7 @@ mod coordinator;
 mod idle;
 mod leaving;
 mod rebalances;
+mod share;
 mod silent;
 mod unassigned;
 
