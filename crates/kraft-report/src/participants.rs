@@ -13,7 +13,7 @@ use super::rows::Row;
 use super::tables::brokers::ReportedBroker;
 use super::tables::clients::{LastOutcome, ReportedClient, is_node};
 use super::tables::consumers::ReportedConsumer;
-use super::tables::groups::GroupRow;
+use super::tables::groups::{GroupRow, ReportedGroup};
 use super::tables::members::ReportedMember;
 use super::tables::producers::ReportedProducer;
 use super::tables::quorum::ReportedQuorumNode;
@@ -88,15 +88,16 @@ impl Report {
         [(brokers.len(), noun), (controllers.len(), "controller")]
     }
 
-    /// Counts the components of one kind that work and have not gone.
+    /// Counts the components of one kind that work and have not gone. A group, a producer or a consumer must have moved
+    /// records: heartbeats and empty responses look the same for one that is stuck.
     pub(crate) fn count_working(&self, kind: ComponentKind) -> WorkingCount {
         let statuses = self.components.get(&kind).into_iter().flatten();
         let working = statuses.filter(|(status, _)| **status >= Status::Resolved);
         let components: u64 = working.map(|(_, count)| count).sum();
         match kind {
             ComponentKind::Group => WorkingCount {
-                count: components.saturating_sub(self.count_abandoned_groups()),
-                is_partial: false,
+                count: components.min(self.count_active_groups()),
+                is_partial: self.omitted_rows_of(ReportedGroup::SECTION) > 0,
             },
             // A producer or consumer has one component for each partition, so cap the count at the number of clients.
             ComponentKind::Producer => WorkingCount {
@@ -114,33 +115,38 @@ impl Report {
         }
     }
 
-    /// The number of groups whose members have all gone without leaving.
-    fn count_abandoned_groups(&self) -> u64 {
-        let groups = self.presence(|member| (member.group, member.cluster));
-        groups.values().filter(|is_present| !**is_present).count() as u64
+    /// The number of groups that have received records and have no open entry, unless their members have all gone without
+    /// leaving.
+    fn count_active_groups(&self) -> u64 {
+        let members = self.presence(|member| (member.group, member.cluster));
+        let is_active = |group: &ReportedGroup| {
+            let is_present = members.get(&(group.group, group.cluster)).copied().unwrap_or(true);
+            is_present && group.has_received && group.status >= Status::Resolved
+        };
+        self.rows().filter(is_active).count() as u64
     }
 
-    /// The producers that have not gone, and that have records or no open entry in some topic.
+    /// The producers that have not gone, and that have acknowledged records.
     fn active_producers(&self) -> HashSet<ClientName<'_>> {
         let members = self.presence(|member| member.client);
         let mut clients = HashSet::default();
         for producer in self.rows::<ReportedProducer>() {
             let is_present = members.get(&producer.client).copied().unwrap_or(true);
-            if is_present && (producer.has_records || producer.status >= Status::Resolved) {
+            if is_present && producer.has_records {
                 clients.insert(producer.client);
             }
         }
         clients
     }
 
-    /// The consumers that have not gone, and that have records or no open entry in some topic.
+    /// The consumers that have not gone, and that have received records.
     fn active_consumers(&self) -> HashSet<ClientName<'_>> {
         let members = self.presence(|member| member.client);
         let mut clients = HashSet::default();
         for consumer in self.rows::<ReportedConsumer>() {
             // A member that its group has dropped has no row.
             let is_present = members.get(&consumer.client).copied().unwrap_or(!consumer.has_joined);
-            if is_present && (consumer.records > 0 || consumer.status >= Status::Resolved) {
+            if is_present && consumer.records > 0 {
                 clients.insert(consumer.client);
             }
         }

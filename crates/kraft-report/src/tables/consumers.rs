@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kraft_diagnosis::Status;
 use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, TimeDelta, Timestamp, limits};
 use kraft_state::facts::{ClientKey, FetchConfig, TopicPartition};
 use kraft_state::{ReaderAccount, ReaderId, State, is_fetch_api};
@@ -15,7 +14,7 @@ use crate::columns::{
     client, client_address, cluster, data, duration, integer, named, observed, report_section, status, timestamp, word,
 };
 use crate::menu::Submenu;
-use crate::reported_rows::{ClientName, ReportedRow, status_of};
+use crate::reported_rows::{ClientName, ReportedRow};
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
@@ -229,7 +228,6 @@ type TopicAccounts<'a> = Vec<(TopicPartition, &'a ReaderAccount)>;
 /// A consumer in a topic, in a finished report.
 pub(crate) struct ReportedConsumer<'a> {
     pub(crate) client: ClientName<'a>,
-    pub(crate) status: Status,
     /// The number of records that it has received.
     pub(crate) records: u64,
     /// Whether it has joined a group, and not left it.
@@ -242,7 +240,6 @@ impl<'a> ReportedRow<'a> for ReportedConsumer<'a> {
     fn read(row: &'a Cells) -> Self {
         ReportedConsumer {
             client: ClientName::read(row),
-            status: status_of(row),
             records: row.number(RECEIVED).map_or(0, i64::unsigned_abs),
             has_joined: row.text(MEMBER_OF).is_some(),
         }

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::sync::LazyLock;
 
 use foldhash::{HashMap, HashSet};
+use kraft_diagnosis::Status;
 use kraft_protocol::util::{Name, NameKind, OrderBy};
 use kraft_state::facts::TopicPartition;
 use kraft_state::{ConsumerGroup, GroupDescription, GroupState, State};
@@ -11,15 +12,20 @@ use kraft_state::{ConsumerGroup, GroupDescription, GroupState, State};
 use super::offsets::partitions_of;
 use super::rebalances::selected_rebalances;
 use super::table::Table;
-use crate::cell::{Cell, ColumnType, Keys, PLAIN_LIST, abbreviate, keys};
-use crate::columns::{cluster, data, integer, named, problem, report_section, status, text, word};
+use crate::cell::{Cell, Cells, ColumnType, Keys, PLAIN_LIST, abbreviate, keys};
+use crate::columns::{cluster, data, flag, integer, named, problem, report_section, status, text, word};
 use crate::menu::Submenu;
+use crate::reported_rows::{ReportedRow, status_of};
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_filter};
 use crate::scope::Labels;
 use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::{InOverview, TableSection};
+use crate::section::{CLUSTER, InOverview, TableSection};
 use crate::selection::TappedPdu;
+
+// The keys that are read back from a report.
+const GROUP: &str = "group";
+const HAS_RECEIVED: &str = "has_received";
 
 #[derive(Debug)]
 pub(crate) struct GroupRow {
@@ -31,6 +37,8 @@ pub(crate) struct GroupRow {
     partitions: Option<i64>,
     /// The lag of each partition in which it is known, largest first.
     lags: Vec<PartitionLag>,
+    /// Whether the capture shows records that were delivered to the group.
+    has_received: bool,
 }
 
 /// The consumer lag of a group in one partition.
@@ -46,7 +54,7 @@ impl Row for GroupRow {
     const SUBMENU: Option<Submenu> = Some(Submenu::Groups);
     const OVERVIEW: InOverview = InOverview::SHORT;
     const COLUMNS: &'static [Column<GroupRow>] = &[
-        named("group", "Group", Main(1), |row, _| Some(row.group.into())),
+        named(GROUP, "Group", Main(1), |row, _| Some(row.group.into())),
         status(Main(3)),
         report_section(),
         word("state", "State", Main(4), GroupRow::state_name),
@@ -73,6 +81,9 @@ impl Row for GroupRow {
             row.lags.len().try_into().ok()
         }),
         integer("partitions", "Partitions", IfRoom(2), |row, _| row.partitions),
+        flag(HAS_RECEIVED, "Has received records", JsonOnly, |row| {
+            Some(row.has_received)
+        }),
         data(
             "lag_by_partition",
             "Lag by partition",
@@ -128,6 +139,7 @@ impl GroupRow {
                 .ok()
                 .filter(|count| *count > 0 && !may_count_twice),
             lags,
+            has_received: group.is_some_and(|group| group.has_received),
         }
     }
 
@@ -218,6 +230,28 @@ fn format_lags(lags: &[Cell]) -> String {
             lag.member("lag")
         )
     })
+}
+
+/// A row of the groups table in a finished report.
+pub(crate) struct ReportedGroup<'a> {
+    pub(crate) group: Option<&'a str>,
+    pub(crate) cluster: Option<&'a str>,
+    pub(crate) status: Status,
+    /// Whether records were delivered to it.
+    pub(crate) has_received: bool,
+}
+
+impl<'a> ReportedRow<'a> for ReportedGroup<'a> {
+    const SECTION: &'static str = GroupRow::NAME;
+
+    fn read(row: &'a Cells) -> Self {
+        ReportedGroup {
+            group: row.text(GROUP),
+            cluster: row.text(CLUSTER),
+            status: status_of(row),
+            has_received: row.get(HAS_RECEIVED) == Some(&Cell::Bool(true)),
+        }
+    }
 }
 
 /// The table `-z kraft,groups`.

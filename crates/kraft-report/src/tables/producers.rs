@@ -1,7 +1,6 @@
 //! The producers table: what has become of the records of each producer, by topic and by partition.
 
 use foldhash::HashMap;
-use kraft_diagnosis::Status;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::util::{Direction, Name, OrderBy};
 use kraft_state::facts::{BatchCodecs, ClientKey, ProducedRecords, TopicPartition};
@@ -15,7 +14,7 @@ use crate::columns::{
     client, client_address, cluster, data, duration, integer, named, observed, report_section, status, text, timestamp,
 };
 use crate::menu::Submenu;
-use crate::reported_rows::{ClientName, ReportedRow, status_of};
+use crate::reported_rows::{ClientName, ReportedRow};
 use crate::row_entries::RowOwner;
 use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::scope::Labels;
@@ -172,7 +171,6 @@ impl Row for ProducedPartitionRow {
 /// A producer in a topic, in a finished report.
 pub(crate) struct ReportedProducer<'a> {
     pub(crate) client: ClientName<'a>,
-    pub(crate) status: Status,
     /// Whether any of its records was acknowledged.
     pub(crate) has_records: bool,
     /// The records that were acknowledged or sent with `acks=0`, and those without a result.
@@ -191,7 +189,6 @@ impl<'a> ReportedRow<'a> for ReportedProducer<'a> {
         };
         ReportedProducer {
             client: ClientName::read(row),
-            status: status_of(row),
             has_records: acknowledged > 0,
             records: ProducedRecords {
                 completed: completed.unsigned_abs(),

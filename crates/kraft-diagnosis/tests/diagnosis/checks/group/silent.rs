@@ -3,6 +3,7 @@
 use kafka_protocol::messages::{ApiVersionsRequest, HeartbeatRequest, HeartbeatResponse};
 use kraft_net::Side;
 use kraft_testing::consumer::{Consumer, billing};
+use kraft_testing::recordings::report_of_case;
 use kraft_testing::reports::report;
 use kraft_testing::scenario::{HOST_2, Scenario};
 use kraft_testing::scenes::group::{heartbeat_request, join, join_group, join_request, join_response};
@@ -44,6 +45,27 @@ fn a_member_that_has_committed_and_disconnected_is_neither_a_warning_nor_seen_wo
         };
         assert!(text.contains(expected), "{text}");
     }
+}
+
+#[test]
+fn a_consumer_and_its_group_are_only_seen_working_if_they_have_received_records() {
+    let mut scenario = Scenario::new();
+    let mut consumer = Consumer::join(&mut scenario, 1);
+    consumer.repeat(6, 5, |consumer, _| consumer.fetch(0, Vec::new(), 0).commit(0));
+    let text = report(consumer.scenario).to_string();
+    assert!(
+        text.starts_with("No problems detected") && !text.contains("Seen working"),
+        "{text}"
+    );
+
+    let text = report(consumer.fetch_record(0).scenario).to_string();
+    assert!(text.contains("Seen working: 1 group, 1 consumer."), "{text}");
+}
+
+#[test]
+fn a_share_group_is_seen_working_if_it_has_acquired_records() {
+    let text = report_of_case("healthy-share-workers").to_string();
+    assert!(text.contains("Seen working: 1 group"), "{text}");
 }
 
 #[test]
