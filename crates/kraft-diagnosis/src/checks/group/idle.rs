@@ -6,7 +6,7 @@ use kraft_net::Exchange;
 use kraft_protocol::schema::messages::{FETCH_REQUEST, HEARTBEAT_REQUEST, LIST_OFFSETS_REQUEST};
 use kraft_protocol::util::{Name, NameKind, PduRef, TimeDelta};
 use kraft_state::facts::group::GroupProtocol;
-use kraft_state::facts::{GroupResponse, PendingGroupRequest};
+use kraft_state::facts::{GroupResponse, PendingGroupRequest, TopicPartition};
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, STALE};
 use kraft_state::{
     CapturedPeers, Client, Connection, ConsumerGroup, FetchHistory, GroupMember, MemberFetches, State, is_fetch_api,
@@ -22,8 +22,8 @@ use crate::{
 
 rules! {
     /// Fires when a consumer keeps getting successful responses from its group coordinator for a sustained period while
-    /// its assignment is empty. Kafka Connect workers do not count. This is normal for a standby consumer in a group with
-    /// more members than partitions.
+    /// its assignment is empty. Kafka Connect workers do not count. It is only a note for a standby consumer, whose topics
+    /// go to other members. A share group has no such members.
     problem MEMBER_WITHOUT_PARTITION = "member_without_partition", "Consumer has no partition", state;
     /// Fires when a member of a stable group has partitions and keeps sending heartbeats, but has neither fetched nor
     /// advanced a committed offset for an unusually long time. The consumer may just have paused its partitions, or be
@@ -80,9 +80,10 @@ pub(super) fn on_success(
             group,
             long = Extent::HowLong
         );
+        let is_standby = is_standby(member, known, context.state);
         let remedy = if is_share_group(known) {
             CHECK_SHARE_STATE
-        } else if known.members.is_any_live_except(request.member, facts.now) {
+        } else if is_standby || known.members.is_any_live_except(request.member, facts.now) {
             "Compare the number of members with the number of partitions that they subscribe to"
         } else {
             "Check that the subscription matches an existing topic, and whether other members have all its partitions"
@@ -90,7 +91,9 @@ pub(super) fn on_success(
 
         let failure = Failure::new(&MEMBER_WITHOUT_PARTITION, facts.pdu_ref())
             .saying(text, remedy)
-            .of_client(facts.client);
+            .of_client(facts.client)
+            .separate_for(is_standby)
+            .given_if(is_standby, Circumstance::MakesProgress);
         // A share group only assigns a partition after it has initialized its state, which takes a few heartbeats.
         let grace = if is_share_group(known) { MIN_OUTAGE_TIME } else { STALE };
         out.failure(
@@ -98,6 +101,45 @@ pub(super) fn on_success(
             failure.normal_for(grace).given(Circumstance::MayBeIntended),
         );
     }
+}
+
+/// Whether a member has no partition because its group gives the partitions of all its topics to other members.
+fn is_standby(member: &GroupMember, group: &ConsumerGroup, state: &State) -> bool {
+    /// The number of topics that are looked up, which bounds the cost of a heartbeat.
+    const SAMPLE_SIZE: usize = 16;
+
+    if is_share_group(group) {
+        return false;
+    }
+    let members = || group.members.recent().map(|(_, other)| other);
+    if member.pattern.is_some() {
+        let has_partitions = |other: &GroupMember| other.assigned.is_some_and(|(count, _)| count > 0);
+        return members().any(|other| other.pattern == member.pattern && has_partitions(other));
+    }
+
+    let goes_to_others = |&topic: &Name| {
+        let first = TopicPartition {
+            topic,
+            partition: Some(0),
+        };
+        if let Some(assignment) = &group.assignment {
+            return assignment.partitions.contains(&first);
+        }
+        let mut assignments = members().filter_map(|other| other.partitions.as_deref());
+        if assignments.any(|partitions| partitions.binary_search(&first).is_ok()) {
+            return true;
+        }
+        // The other members may be outside the capture. The leader of a classic group cannot assign a topic that appears later.
+        let Some(size) = state.partitions.topic_sizes.get(&topic) else {
+            return false;
+        };
+        group.protocol == Some(GroupProtocol::Consumer)
+            || member
+                .assigned
+                .is_none_or(|(_, response)| size.since.pdu < response.pdu)
+    };
+    let topics = member.subscription.as_deref().unwrap_or_default();
+    !topics.is_empty() && topics.iter().take(SAMPLE_SIZE).all(goes_to_others)
 }
 
 /// A sentence to append to another one. Returns `None` if the subscription was not captured.

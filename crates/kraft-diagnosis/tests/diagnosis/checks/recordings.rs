@@ -179,7 +179,7 @@ const REPORTED: [(&str, ReportSection, &str, &str); 22] = [
     ),
     (
         "extra-consumer",
-        Warnings,
+        Notes,
         "member_without_partition",
         "in group workers2 had no partition",
     ),

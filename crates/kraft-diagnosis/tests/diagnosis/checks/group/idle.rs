@@ -2,12 +2,17 @@
 
 use kafka_protocol::messages::consumer_protocol_assignment::TopicPartition;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::metadata_response::{
+    MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
+};
 use kafka_protocol::messages::{
     ConsumerProtocolAssignment, FetchRequest, FetchResponse, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest,
-    JoinGroupResponse, ListOffsetsRequest, SyncGroupRequest, SyncGroupResponse,
+    JoinGroupResponse, ListOffsetsRequest, MetadataRequest, MetadataResponse, SyncGroupRequest, SyncGroupResponse,
 };
+use kraft_report::Verdict;
 use kraft_testing::batches::fetch_response;
-use kraft_testing::consumer::{billing, orders, versioned};
+use kraft_testing::consumer::{Consumer, billing, orders, versioned};
+use kraft_testing::recordings::report_of_case;
 use kraft_testing::reports::{problem_rules, report};
 use kraft_testing::scenario::{HOST_1, Scenario};
 use kraft_testing::scenes::connections::connect_to_kafka_4;
@@ -109,6 +114,31 @@ fn a_member_without_a_partition_is_a_warning() {
         ["[member_without_partition]"]
     );
     assert_eq!(rules_after(|consumer| consumer.rejoin(0).heartbeat_after(3)), NOTHING);
+}
+
+#[test]
+fn a_standby_consumer_is_healthy() {
+    let report = report_of_case("report-extra-consumer");
+    assert_eq!(report.verdict, Verdict::Ok, "{report}");
+}
+
+#[test]
+fn a_member_is_no_standby_if_its_leader_assigns_its_topic_to_nobody() {
+    let mut scenario = Scenario::new();
+    scenario.client_id = "worker";
+    let connection = scenario.connect(HOST_1);
+    let topic = MetadataResponseTopic::default()
+        .with_name(Some(orders()))
+        .with_partitions(vec![MetadataResponsePartition::default()]);
+    scenario.request(connection, 9, &MetadataRequest::default());
+    let broker = MetadataResponseBroker::default()
+        .with_host("kafka".into())
+        .with_port(9092);
+    let response = MetadataResponse::default().with_brokers(vec![broker]);
+    scenario.respond(connection, &response.with_topics(vec![topic]));
+
+    Consumer::join(&mut scenario, 0).heartbeat_after(40);
+    assert_eq!(reported_rules(&scenario), ["[member_without_partition]"]);
 }
 
 /// A Kafka 0.10 consumer lists its offsets, optionally fetches on another connection, and sends a heartbeat.
