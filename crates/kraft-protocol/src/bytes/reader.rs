@@ -57,6 +57,7 @@ impl<'a> HasReader<'a> for ByteReader<'a> {
 
 impl<'a> ByteReader<'a> {
     /// A reader at offset 0 of a PDU. `length` is its length on the wire; `captured` may be shorter.
+    #[inline]
     pub fn new(captured: &'a [u8], length: u32) -> ByteReader<'a> {
         let captured = &captured[..captured.len().min(length as usize)];
         ByteReader {

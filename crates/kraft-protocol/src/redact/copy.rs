@@ -2,8 +2,7 @@
 
 use std::ops::Range;
 
-/// The byte that replaces all others. Zeros would be a valid size prefix, and control characters in a name.
-pub const FILLER: u8 = b'*';
+pub use crate::decode::records::FILLER;
 
 /// Original bytes, and the buffer of the same length that replaces them. All ranges may extend beyond their end, because
 /// a capture can be cut anywhere.

@@ -136,6 +136,19 @@ limits! {
         BEHAVIORS: usize = 200_000, Count, "the lines of a baseline", "it is incomplete";
     }
 
+    "The ledger" {
+        // Each takes about 250 bytes.
+        REMEMBERED_BATCHES: usize = 60_000, Count, "the latest acknowledged batches, whose records are compared with later ones",
+            "the oldest stay acknowledged, and only their offsets are compared";
+        // Each takes 32 bytes.
+        REMEMBERED_RECORDS: usize = 1_000_000, Count, "the records in those batches", "the same applies";
+        // Each takes about 400 bytes.
+        FOLLOWED_RECORDS: usize = 250_000, Count, "records that have failed, are overdue, or were sent again",
+            "the oldest are counted as they stand";
+        // Producers have at most five requests of 1 MB in flight for each broker.
+        RECORDS_IN_FLIGHT: usize = 2_000_000, Count, "records without a response", "the outcome of the oldest is unknown";
+    }
+
     "What is shown" {
         ENTRIES: usize = 1_000, Count, "the entries of a report", "the others are counted";
         // A filter with that many still fits on a command line.

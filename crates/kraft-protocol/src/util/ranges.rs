@@ -37,6 +37,10 @@ impl OffsetRanges {
         if range.is_empty() {
             return;
         }
+        if let Some(last) = self.ranges.last_mut().filter(|last| last.end == range.start) {
+            last.end = range.end;
+            return;
+        }
         self.ranges.retain(|known| {
             let is_apart = known.end < range.start || range.end < known.start;
             if !is_apart {
@@ -49,6 +53,35 @@ impl OffsetRanges {
         if self.ranges.len() > MAX_RANGES {
             self.forgotten_until = self.forgotten_until.max(Some(self.ranges.remove(0).end));
         }
+    }
+
+    /// Removes the offsets from `end` on.
+    pub fn truncate(&mut self, end: i64) {
+        self.ranges.retain(|range| range.start < end);
+        if let Some(last) = self.ranges.last_mut() {
+            last.end = last.end.min(end);
+        }
+        self.forgotten_until = self.forgotten_until.map(|until| until.min(end));
+    }
+
+    /// The number of offsets from `start` on that the set is known to have.
+    pub fn count_from(&self, start: i64) -> u64 {
+        let later = self.ranges.iter().filter(|range| range.end > start);
+        later.map(|range| range.end.abs_diff(range.start.max(start))).sum()
+    }
+
+    /// The number of offsets in `range` that the set lacks. Returns `None` if that is no longer known.
+    pub fn missing(&self, range: &Range<i64>) -> Option<u64> {
+        if range.is_empty() {
+            return Some(0);
+        }
+        Some(range.end.abs_diff(range.start) - self.overlap(range)?)
+    }
+
+    /// Whether the set has all offsets from its lowest one up to `end`.
+    pub fn is_contiguous_until(&self, end: i64) -> bool {
+        let reaches = |first: &Range<i64>| first.end >= end || first.start >= end;
+        self.forgotten_until.is_none() && self.ranges.first().is_none_or(reaches)
     }
 
     /// The offset after the highest one in the set. Returns `None` if the set is empty.
@@ -71,6 +104,18 @@ mod tests {
             (set.ranges.len(), set.overlap(&(0..100)), set.end()),
             (1, Some(30), Some(40))
         );
+    }
+
+    #[test]
+    fn a_truncation_keeps_the_offsets_below_it() {
+        let mut set = OffsetRanges::default();
+        for range in [10..20, 30..40, 50..60] {
+            set.insert(range);
+        }
+        assert_eq!((set.count_from(35), set.missing(&(15..35))), (15, Some(10)));
+        assert_eq!([20, 21].map(|end| set.is_contiguous_until(end)), [true, false]);
+        set.truncate(35);
+        assert_eq!((set.end(), set.count_from(0)), (Some(35), 15));
     }
 
     #[test]

@@ -4,7 +4,7 @@
 use super::header::{BatchHeader, RecordFields, take_record};
 use super::layout::{ATTRIBUTES_AT, CODEC_BITS, LOG_APPEND_TIME_BIT, MAGIC_AT, RECORDS_AT, batch_size, bytes_at};
 use super::offsets::RecordOffsets;
-use crate::bytes::WorkBudget;
+use crate::bytes::{DecompressedBatches, WorkBudget};
 use crate::decode::compression::{Codec, DecompressOutcome, decompress};
 use crate::util::limits;
 
@@ -86,22 +86,58 @@ impl RecordCursor {
     pub fn open(&mut self, batch: &[u8], budget: &mut WorkBudget) -> Result<(), BatchError> {
         self.encoding = None;
         self.position = 0;
-        let encoding = match batch.get(MAGIC_AT) {
-            Some(0 | 1) => self.open_legacy(batch, budget)?,
-            Some(2) => self.open_v2(batch, budget)?,
-            _ => return Err(BatchError::Malformed),
-        };
+        let (encoding, elsewhere) = self.locate(batch, None, budget)?;
+        self.buffer.extend_from_slice(elsewhere.unwrap_or_default());
         self.encoding = Some(encoding);
         Ok(())
     }
 
-    fn open_v2(&mut self, batch: &[u8], budget: &mut WorkBudget) -> Result<RecordEncoding, BatchError> {
+    /// Calls `visit` for each record of a batch, without copying one that is uncompressed or `kept`. Returns `None` if a record
+    /// cannot be read, or if `visit` does.
+    #[inline]
+    pub(super) fn visit(
+        &mut self,
+        batch: &[u8],
+        kept: Option<&DecompressedBatches>,
+        budget: &mut WorkBudget,
+        mut visit: impl FnMut(&RawRecord) -> Option<()>,
+    ) -> Option<()> {
+        self.encoding = None;
+        let (mut encoding, elsewhere) = self.locate(batch, kept, budget).ok()?;
+        let mut rest = elsewhere.unwrap_or(&self.buffer);
+        while !rest.is_empty() || encoding.expects_more() {
+            visit(&encoding.take_record(&mut rest)?)?;
+        }
+        Some(())
+    }
+
+    /// The encoding of a batch, and its uncompressed records unless they are now in the buffer.
+    fn locate<'a>(
+        &mut self,
+        batch: &'a [u8],
+        kept: Option<&'a DecompressedBatches>,
+        budget: &mut WorkBudget,
+    ) -> Result<(RecordEncoding, Option<&'a [u8]>), BatchError> {
+        self.buffer.clear();
+        match batch.get(MAGIC_AT) {
+            Some(0 | 1) => self.locate_legacy(batch, kept, budget),
+            Some(2) => self.locate_v2(batch, kept, budget),
+            _ => Err(BatchError::Malformed),
+        }
+    }
+
+    fn locate_v2<'a>(
+        &mut self,
+        batch: &'a [u8],
+        kept: Option<&'a DecompressedBatches>,
+        budget: &mut WorkBudget,
+    ) -> Result<(RecordEncoding, Option<&'a [u8]>), BatchError> {
         let header = BatchHeader::parse(batch).ok_or(BatchError::Malformed)?;
         let attributes = bytes_at(batch, ATTRIBUTES_AT).map_or(0, i16::from_be_bytes);
         let records = batch.get(RECORDS_AT..).ok_or(BatchError::Malformed)?;
-        self.fill_buffer(records, attributes.into(), false, budget)?;
+        let elsewhere = self.unpack(records, attributes.into(), false, kept, budget)?;
         let is_log_append_time = i64::from(attributes) & LOG_APPEND_TIME_BIT != 0;
-        Ok(RecordEncoding::V2 {
+        let encoding = RecordEncoding::V2 {
             base_offset: header.base_offset,
             base_timestamp: header.base_timestamp().ok_or(BatchError::Malformed)?,
             log_append_time: if is_log_append_time {
@@ -110,47 +146,66 @@ impl RecordCursor {
                 None
             },
             remaining: header.record_count(),
-        })
+        };
+        Ok((encoding, elsewhere))
     }
 
-    /// Opens a plain message, or a wrapper whose value is a compressed message set (`AbstractLegacyRecordBatch`).
-    fn open_legacy(&mut self, batch: &[u8], budget: &mut WorkBudget) -> Result<RecordEncoding, BatchError> {
+    /// For a plain message, or a wrapper whose value is a compressed message set (`AbstractLegacyRecordBatch`).
+    fn locate_legacy<'a>(
+        &mut self,
+        batch: &'a [u8],
+        kept: Option<&'a DecompressedBatches>,
+        budget: &mut WorkBudget,
+    ) -> Result<(RecordEncoding, Option<&'a [u8]>), BatchError> {
         let wrapper = take_legacy_message(&mut { batch }).ok_or(BatchError::Malformed)?;
+        let mut offsets = RecordOffsets::Stored(0);
         if wrapper.attributes & CODEC_BITS == 0 {
-            self.fill_buffer(batch, 0, true, budget)?;
-            return Ok(RecordEncoding::Legacy {
-                offsets: RecordOffsets::Stored(0),
-                log_append_time: None,
-            });
+            let log_append_time = None;
+            return Ok((
+                RecordEncoding::Legacy {
+                    offsets,
+                    log_append_time,
+                },
+                Some(batch),
+            ));
         }
         let compressed = wrapper.fields.value.ok_or(BatchError::Malformed)?;
-        self.fill_buffer(compressed, wrapper.attributes, true, budget)?;
+        let elsewhere = self.unpack(compressed, wrapper.attributes, true, kept, budget)?;
 
-        let mut offsets = RecordOffsets::Stored(0);
         if batch[MAGIC_AT] == 1 {
-            offsets = offsets.inside_wrapper(wrapper.offset, &self.buffer, true);
+            offsets = offsets.inside_wrapper(wrapper.offset, elsewhere.unwrap_or(&self.buffer), true);
         }
         let time = wrapper.time.filter(|time| time.is_log_append_time);
-        Ok(RecordEncoding::Legacy {
-            offsets,
-            log_append_time: time.map(|time| time.millis),
-        })
+        let log_append_time = time.map(|time| time.millis);
+        Ok((
+            RecordEncoding::Legacy {
+                offsets,
+                log_append_time,
+            },
+            elsewhere,
+        ))
     }
 
-    /// Copies `records` into the buffer, or decompresses them with the codec in `attributes`.
-    fn fill_buffer(
+    /// Returns `records` if they are uncompressed, or what was `kept` for them. Otherwise, decompresses them into the buffer, with
+    /// the codec in `attributes`.
+    fn unpack<'a>(
         &mut self,
-        records: &[u8],
+        records: &'a [u8],
         attributes: i64,
         is_legacy: bool,
+        kept: Option<&'a DecompressedBatches>,
         budget: &mut WorkBudget,
-    ) -> Result<(), BatchError> {
-        self.buffer.clear();
+    ) -> Result<Option<&'a [u8]>, BatchError> {
         if attributes & CODEC_BITS == 0 {
-            self.buffer.extend_from_slice(records);
-            return Ok(());
+            return Ok(Some(records));
+        }
+        if let Some(plain) = kept.and_then(|kept| kept.get(records)) {
+            return Ok(Some(plain));
         }
         let codec = Codec::from_attributes(attributes as u16).ok_or(BatchError::Malformed)?;
+        if budget.bytes == 0 {
+            return Err(BatchError::TooLarge);
+        }
         match decompress(
             codec,
             records,
@@ -159,7 +214,7 @@ impl RecordCursor {
             budget,
             &mut self.buffer,
         ) {
-            DecompressOutcome::Complete => Ok(()),
+            DecompressOutcome::Complete => Ok(None),
             DecompressOutcome::LimitReached => Err(BatchError::TooLarge),
             DecompressOutcome::Corrupt => Err(BatchError::Malformed),
         }
@@ -169,8 +224,7 @@ impl RecordCursor {
     pub fn next_record(&mut self) -> Option<Result<RawRecord<'_>, BatchError>> {
         let mut encoding = self.encoding.take()?;
         let mut rest = &self.buffer[self.position..];
-        let expects_more = matches!(encoding, RecordEncoding::V2 { remaining: 1.., .. });
-        if rest.is_empty() && !expects_more {
+        if rest.is_empty() && !encoding.expects_more() {
             return None;
         }
         let Some(record) = encoding.take_record(&mut rest) else {
@@ -185,10 +239,24 @@ impl RecordCursor {
     pub fn close(&mut self) {
         self.encoding = None;
     }
+
+    /// Closes the cursor, and frees the memory of an unusually large batch.
+    pub(super) fn release(&mut self) {
+        const KEPT_CAPACITY: usize = 2 << 20;
+        self.close();
+        self.buffer.clear();
+        self.buffer.shrink_to(KEPT_CAPACITY);
+    }
 }
 
 impl RecordEncoding {
+    /// Whether the header declares further records.
+    const fn expects_more(&self) -> bool {
+        matches!(self, RecordEncoding::V2 { remaining: 1.., .. })
+    }
+
     /// Takes a record from the start of `bytes`. Returns `None` if it is malformed, or was not declared.
+    #[inline(always)]
     fn take_record<'a>(&mut self, bytes: &mut &'a [u8]) -> Option<RawRecord<'a>> {
         let (mut record, log_append_time) = match self {
             RecordEncoding::V2 {
