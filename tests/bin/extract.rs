@@ -270,7 +270,8 @@ fn the_name_map_is_private_and_explains_the_report_of_the_extract() {
     let names: BTreeMap<String, String> =
         serde_json::from_slice(&fs::read(&map).expect("the map was written")).expect("it is JSON");
     let report = kraft::report(&out).expect("the extract is a capture");
-    let words = report.problems[0].text.split(' ');
+    let (first_sentence, _) = report.problems[0].text.split_once(". ").expect("it has several");
+    let words = first_sentence.split(' ');
     let words = words.map(|word| names.get(word).map_or(word, String::as_str));
     assert_eq!(
         Vec::from_iter(words).join(" "),

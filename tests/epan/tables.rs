@@ -365,6 +365,7 @@ fn each_table_of_the_json_has_a_window_with_its_rows_and_its_verbose_columns() {
         latency: Broker, Client, Main phases, Queue time (ms), RTT (ms), Requests, Role, Service time (ms)
         latency_by_api: API, Max (ms), Requests, Role, p50 (ms), p99 (ms)
         leaders: Cluster, Epoch, First seen (s), Last seen (s), Node
+        ledger: Acked, Again, Cluster, Delivered, Duplicated, Group, Lost, Maybe duplicated, Partition, Sent, Skipped, Status, Unknown, Visible
         members: Assignment, Client, Client address, Cluster, Group, Instance id, Last (s), Rebalance timeout (ms), Session timeout (ms), State, Status, Subscription
         offsets: Cluster, Committed, Group, Lag, Last advance (s), Last fetch (s), Log end, Owner, Partition, Position, Status
         produced: Acked, Client, Cluster, Got error, Partition, Sent

@@ -118,13 +118,15 @@ impl Scenario {
 
     /// Closes a connection from the given side.
     pub fn close(&mut self, handle: ConnectionHandle, by: Side) {
-        let connection = state_mut(&mut self.analysis).connection_mut(self.connections[handle.0].id);
-        connection.close(Closing {
+        let id = self.connections[handle.0].id;
+        let state = state_mut(&mut self.analysis);
+        state.connection_mut(id).close(Closing {
             by,
             frame: self.messages.len() as u32,
             is_reset: false,
             has_received_all: true,
         });
+        state.record_unanswered_records(id);
     }
 
     /// Adds a TCP frame without a message. `completeness` has the [`seen`] bits of the connection so far.

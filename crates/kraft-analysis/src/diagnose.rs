@@ -112,12 +112,30 @@ impl Analysis {
     /// These checks come after the update, and also run for a PDU that is too malformed to have facts.
     fn check_encoding(&mut self, decoded: &DecodedPdu, pending: &mut PendingRequest) {
         let Analysis {
-            state, engine, batches, ..
+            state,
+            engine,
+            batches,
+            decompressed,
+            ..
         } = self;
         events::check_foreign_response(decoded, state, engine);
         violations::check(decoded, pending, state, engine);
+        // The ledger reads the records that the check has decompressed.
+        let has_sent_records = decoded.has_sent_records(state);
+        let lends_buffer = has_sent_records && engine.depth.prepares_report() && batches.decompressed().is_none();
+        if lends_buffer {
+            *batches.decompressed() = Some(std::mem::take(decompressed));
+        }
         let has_unchecked_records =
             engine.depth.prepares_report() && violations::check_batches(decoded, batches, pending, state, engine);
         decoded.record_coverage(pending.is_doubtful, has_unchecked_records, state);
+        if has_sent_records {
+            let checked = batches.decompressed().as_ref();
+            decoded.record_sent_records(checked, state);
+        }
+        if lends_buffer {
+            *decompressed = batches.decompressed().take().unwrap_or_default();
+            decompressed.clear();
+        }
     }
 }

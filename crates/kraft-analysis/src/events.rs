@@ -79,23 +79,27 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
     }
     match event {
         Some(TcpEvent::DataRetransmitted) => connection.transport.retransmitted_at = Some(frame.frame_ref.time),
-        Some(TcpEvent::Closed) => {
-            connection.close(Closing {
-                by: frame.sender,
-                frame: frame.frame_ref.frame,
-                is_reset: frame.has(seen::RST),
-                has_received_all: frame.unacknowledged[frame.sender.other() as usize] == Some(0),
-            });
-            let has_gaps = connection.undecrypted_without_gaps().is_none();
-            let reader = &mut connection.tls.reader;
-            if let Some((client_side, tls_event)) = reader.on_close(frame.sender, frame.frame_ref.time, has_gaps) {
-                on_tls_event(tls_event, client_side, id, frame.frame_ref, state, engine);
-            }
-            // No further exchange can prove that a proxy has forwarded the last ones.
-            state.clear_suspects(id);
-        }
+        Some(TcpEvent::Closed) => on_close(frame, id, state, engine),
         _ => {}
     }
+}
+
+fn on_close(frame: &TcpFrame, id: ConnectionId, state: &mut State, engine: &mut Engine) {
+    let connection = state.connection_mut(id);
+    connection.close(Closing {
+        by: frame.sender,
+        frame: frame.frame_ref.frame,
+        is_reset: frame.has(seen::RST),
+        has_received_all: frame.unacknowledged[frame.sender.other() as usize] == Some(0),
+    });
+    let has_gaps = connection.undecrypted_without_gaps().is_none();
+    let reader = &mut connection.tls.reader;
+    if let Some((client_side, tls_event)) = reader.on_close(frame.sender, frame.frame_ref.time, has_gaps) {
+        on_tls_event(tls_event, client_side, id, frame.frame_ref, state, engine);
+    }
+    // No further exchange can prove that a proxy has forwarded the last ones.
+    state.clear_suspects(id);
+    state.record_unanswered_records(id);
 }
 
 /// Returns a `Closed` event for a server that closed the connection before the first request, which is in `frame`,

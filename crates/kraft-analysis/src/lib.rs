@@ -44,7 +44,7 @@ pub use queue::{Batch, Queue, QueuedInput, QueuedPayload};
 use std::net::IpAddr;
 
 use foldhash::HashSet;
-use kraft_diagnosis::checks::{self, BatchChecker, outstanding_request};
+use kraft_diagnosis::checks::{self, BatchChecker, Verification, outstanding_request};
 use kraft_diagnosis::{Engine, Evidence, ExpertItem, JudgedCapture, PduOrFrame};
 use kraft_net::{DnsKind, DnsMessage, RecentDnsMessages};
 use kraft_protocol::bytes::{DecompressedBatches, Tape};
@@ -52,7 +52,7 @@ use kraft_protocol::schema::messages::METADATA_REQUEST;
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, PduRef, TextSink, Timestamp};
 use kraft_protocol::views::View;
 use kraft_state::pdu::{identify, record_hosts};
-use kraft_state::{Occurrences, State, may_be_sought_name};
+use kraft_state::{Occurrences, OutcomeTrace, State, may_be_sought_name};
 
 use self::segment::CurrentSegment;
 
@@ -63,6 +63,8 @@ pub struct Analysis {
     engine: Engine,
     /// The checker of record batches, whose violations only a report shows.
     batches: BatchChecker,
+    /// The memory for the decompressed records of a Produce request.
+    decompressed: DecompressedBatches,
     /// The TCP segment of the current frame, in the first pass.
     segment: Option<CurrentSegment>,
     /// The last DNS messages, to recognize their duplicates.
@@ -83,6 +85,7 @@ impl Analysis {
         };
         analysis.set_scope(options.scope);
         analysis.batches.verification = options.verification;
+        analysis.state.ledger.digester.skips_content = options.verification == Verification::Checksums;
         analysis.state.cluster.assumed_timeout = options.session_timeout;
         analysis.state.names.listed_topics = options.topic_names;
         let capture = &mut analysis.state.capture;
@@ -100,6 +103,10 @@ impl Analysis {
         self.state.latency.is_skipped = scope.skips_latency;
         self.state.groups.skips_histories = scope.skips_group_histories;
         self.state.connections.skips_idle = scope.skips_idle;
+        self.state.ledger.is_skipped = !scope.depth.prepares_report() && !scope.traces_records;
+        if scope.traces_records {
+            self.state.ledger.trace_outcomes();
+        }
     }
 
     /// The parts of the analysis that run.
@@ -109,6 +116,7 @@ impl Analysis {
             skips_latency: self.state.latency.is_skipped,
             skips_group_histories: self.state.groups.skips_histories,
             skips_idle: self.state.connections.skips_idle,
+            traces_records: self.state.ledger.is_traced(),
         }
     }
 
@@ -241,6 +249,13 @@ impl Analysis {
         let needed = self.needed_pdus();
         self.state.evict_pdus(&needed);
         self.engine.evict_history(&needed);
+    }
+
+    /// Removes and returns the [traced](AnalysisScope::traces_records) outcomes that are final, and the frame before which they
+    /// are complete.
+    pub fn take_settled_outcomes(&mut self) -> (OutcomeTrace, u32) {
+        let frame = self.state.first_unsettled_frame();
+        (self.state.ledger.take_outcomes_before(frame), frame)
     }
 
     /// The PDUs that must survive an eviction.

@@ -40,6 +40,8 @@ pub struct AnalysisScope {
     pub skips_group_histories: bool,
     /// Whether idle exchanges are not recognized. Only the field `kraft.idle` shows them.
     pub skips_idle: bool,
+    /// Whether the ledger keeps the final outcome of each record, for an export. This needs at least [`AnalysisDepth::State`].
+    pub traces_records: bool,
 }
 
 impl AnalysisScope {
@@ -49,5 +51,13 @@ impl AnalysisScope {
         skips_latency: true,
         skips_group_histories: true,
         skips_idle: true,
+        traces_records: false,
+    };
+
+    /// The scope for a pass that only finds out what becomes of records.
+    pub const OUTCOMES: AnalysisScope = AnalysisScope {
+        depth: AnalysisDepth::State,
+        traces_records: true,
+        ..AnalysisScope::EXPORT
     };
 }

@@ -211,6 +211,7 @@ impl CaptureSummary {
             messages_decrypted: selection.messages_decrypted,
             records_produced: selection.records_produced.count(),
             records_consumed: selection.records_consumed,
+            ledger: selection.is_unfiltered.then(|| state.balance().total(state)),
             clients: applications.count() + omitted(ReportedClient::SECTION),
             groups: rows(GroupRow::NAME).count() + omitted(GroupRow::NAME),
         }

@@ -5,6 +5,7 @@ use std::io;
 
 use kraft_diagnosis::ComponentCounts;
 use kraft_protocol::util::{RedactableText, Timestamp};
+use kraft_state::LedgerCounts;
 
 use super::cell::Cells;
 use super::entry::Entry;
@@ -118,6 +119,9 @@ pub struct CaptureSummary {
     pub records_produced: Option<u64>,
     /// The number of records that consumers have fetched. Replication does not count.
     pub records_consumed: u64,
+    /// What has become of the records that were sent. `None` with a display filter, and in the reports of releases before 0.9.
+    #[serde(default)]
+    pub ledger: Option<LedgerCounts>,
     /// The number of clients in their table, without brokers and controllers.
     pub clients: usize,
     /// The number of groups.

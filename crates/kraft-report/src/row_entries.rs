@@ -1,7 +1,7 @@
 //! The entries of the report, by the row of a table that they belong to. So a table cannot contradict the report.
 
 use foldhash::HashMap;
-use kraft_diagnosis::{Component, ComponentKind, ConnectionOutcome, Diagnosis, JudgedEpisode, Status};
+use kraft_diagnosis::{Argument, Component, ComponentKind, ConnectionOutcome, Diagnosis, JudgedEpisode, Status};
 use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{Endpoint, Name};
 use kraft_state::facts::{ClientKey, TopicPartition};
@@ -66,6 +66,8 @@ pub(crate) enum RowOwner {
     Member(Name, ClientKey),
     GroupPartition(Name, TopicPartition),
     Topic(Name),
+    /// A partition, as the place of records that are lost or duplicated.
+    Partition(TopicPartition),
 }
 
 /// An entry of the report, as a row shows it.
@@ -140,6 +142,7 @@ fn owners(problem: &JudgedEpisode, state: &State) -> SmallVec<RowOwner, 8> {
         owners.extend(failed.map(|(outcome, _)| RowOwner::FailedConnections(server, outcome)));
     }
     owners.extend(problem.component.group().map(RowOwner::Group));
+    owners.extend(damaged_partitions(problem).into_iter().map(RowOwner::Partition));
 
     for client in problem.headline.affected().filter_map(Component::client) {
         owners.push(RowOwner::Client(client));
@@ -147,6 +150,23 @@ fn owners(problem: &JudgedEpisode, state: &State) -> SmallVec<RowOwner, 8> {
         owners.extend(role_of(client, problem.component, topic));
     }
     owners
+}
+
+/// The partitions in which a problem has damaged the records of producers.
+fn damaged_partitions(problem: &JudgedEpisode) -> SmallVec<TopicPartition, 1> {
+    match (problem.component, &problem.symptom) {
+        (Component::Partition(target) | Component::Producer(_, target), _) if problem.is_damage() => [target].into(),
+        // Rejected records have one episode for their topic.
+        (Component::Client(..), Some(symptom)) if problem.is_remainder() => {
+            let values = symptom.finding.text.values().into_iter();
+            let as_target = |(_, value): (_, &Argument)| match value {
+                Argument::Target(target) => Some(*target),
+                _ => None,
+            };
+            values.filter_map(as_target).collect()
+        }
+        _ => SmallVec::new(),
+    }
 }
 
 /// The brokers and controllers that have a problem.

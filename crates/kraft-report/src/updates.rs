@@ -11,7 +11,8 @@ use kraft_state::thresholds::QUIET;
 
 use super::entry::{Entry, EntryBuilder};
 
-/// A notification that an incident has become a problem, or is no longer one.
+/// A notification that an incident has become a problem, or is no longer one. Records that are proven not to add up are an
+/// incident of their own, even if they are only a warning.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct ProblemUpdate {
@@ -22,6 +23,8 @@ pub struct ProblemUpdate {
     /// Whether the incident has closed. The state of its entry tells whether it has ended, was only last seen, or goes on
     /// as something less than a problem.
     pub is_closed: bool,
+    /// Whether the incident is only a warning.
+    pub is_warning: bool,
 }
 
 /// An incident that has opened, but not closed.
@@ -33,6 +36,7 @@ struct OpenIncident {
     keys: [u64; 3],
     /// The last frame at that time.
     confirmed_at: FrameRef,
+    is_warning: bool,
 }
 
 /// Remembers which incidents are open. They are identified by the keys of their problems, so their words may change.
@@ -57,7 +61,10 @@ impl ProblemTracker {
     pub fn cost(&self, state: &State) -> u64 {
         /// An episode is copied, sorted and put into words, which takes about 10 µs.
         const EPISODE_WEIGHT: usize = 100;
-        (state.population() + state.connections.len() + self.judgment_size * EPISODE_WEIGHT) as u64
+        (state.population()
+            + state.connections.len()
+            + state.ledger.tracked_count()
+            + self.judgment_size * EPISODE_WEIGHT) as u64
     }
 
     /// The incidents that have closed since the last call, and then those that have opened.
@@ -69,7 +76,9 @@ impl ProblemTracker {
         let builder = EntryBuilder::new(state);
 
         let mut opened = Vec::new();
-        for Incident { group, .. } in &incidents {
+        let culprits = incidents.iter().map(|incident| &incident.group);
+        let victims = culprits.clone().flat_map(|group| &group.related);
+        for group in culprits.chain(victims.filter(|group| group.main().is_remainder())) {
             // An incident that was last seen long ago may remain a problem. It must not open again unless it has
             // occurred again.
             let main = group.main();
@@ -78,7 +87,7 @@ impl ProblemTracker {
             // While the capture runs, even a single error may be the first of many.
             let is_ongoing = main.state == EntryState::Ongoing || group.state() == EntryState::Ongoing;
             // An outage stays open between two attempts, however far its clients back off.
-            if main.status == Status::Problem && (is_news || is_ongoing || main.may_go_on()) {
+            if is_reported(main) && (is_news || is_ongoing || main.may_go_on()) {
                 let mut entry = builder.entry(group);
                 if is_ongoing {
                     entry.state = EntryState::Ongoing;
@@ -91,10 +100,7 @@ impl ProblemTracker {
         updates.append(&mut opened);
         self.last_frame = now.frame;
         self.judgment_size = judged.size();
-        let failing = judged
-            .problems
-            .iter()
-            .filter(|problem| problem.status == Status::Problem);
+        let failing = judged.problems.iter().filter(|problem| is_reported(problem));
         self.known = failing.flat_map(JudgedEpisode::keys).collect();
         updates
     }
@@ -102,7 +108,10 @@ impl ProblemTracker {
     /// Records that an incident is a problem `now`. Returns an update unless it is open already.
     fn confirm(&mut self, group: &EntryGroup, entry: Entry, now: FrameRef) -> Option<ProblemUpdate> {
         // Two incidents may turn out to be one.
-        let mut numbers = self.numbers_of(group.all_members());
+        let victims = group.related.iter().filter(|related| !related.main().is_remainder());
+        let members = group.members.iter().chain(victims.flat_map(|related| &related.members));
+        let mut numbers = self.numbers_of(members.clone().copied());
+        let is_warning = group.main().status != Status::Problem;
         let mut update = None;
         if numbers.is_empty() {
             self.last_number += 1;
@@ -111,9 +120,10 @@ impl ProblemTracker {
                 number: self.last_number,
                 problem: entry.clone(),
                 is_closed: false,
+                is_warning,
             });
         }
-        let failing = group.all_members().filter(|member| member.status == Status::Problem);
+        let failing = members.copied().filter(|member| is_reported(member));
         for key in failing.flat_map(JudgedEpisode::keys) {
             self.numbers.entry(key).or_insert(numbers[0]);
         }
@@ -125,6 +135,7 @@ impl ProblemTracker {
                     entry,
                     keys: group.main().keys(),
                     confirmed_at: now,
+                    is_warning,
                 },
             );
         }
@@ -166,6 +177,7 @@ impl ProblemTracker {
                 number,
                 problem,
                 is_closed: true,
+                is_warning: open.is_warning,
             });
             false
         });
@@ -181,4 +193,8 @@ impl ProblemTracker {
         numbers.dedup();
         numbers
     }
+}
+
+fn is_reported(problem: &JudgedEpisode) -> bool {
+    problem.status == Status::Problem || problem.is_remainder()
 }

@@ -28,6 +28,7 @@
 //!   without an explanation is reported under *Not read*.
 //! - **Similar records have different scopes.** [`ConsumedPartition`] and [`ProducedPartition`] have the offsets that expert
 //!   items need. [`ReaderAccount`] and [`ProducerAccount`] have the counts for reports, also of followers and share groups.
+//!   They count each attempt and each delivery, and the [`Ledger`] each record.
 
 #![forbid(unsafe_code)]
 
@@ -84,19 +85,24 @@ pub use model::latency::breakdown::{
 pub use model::latency::patterns::{ClientPatterns, CommitPattern, ProducePattern};
 pub use model::latency::tracker::Timing;
 pub use model::latency::windows::ClientSums;
+pub use model::ledger::Ledger;
+pub use model::ledger::groups::{DeliveryCounts, GroupLedger, GroupReader, SharedReads, SkippedAtStart};
+pub use model::ledger::remainder::{Imbalance, LossReason, Remainder, RemainderKey};
+pub use model::ledger::trace::{OutcomeTrace, RecordOutcome, RequestPlace, TracedRecords};
+pub use model::ledger::truncation::{Truncation, TruncationProof};
+pub use model::ledger::visibility::InvisibleRecords;
 pub use model::occurrences::{ClientOccurrences, Occurrences, RepeatedOffset};
 pub use model::partition::appends::RequestAppends;
 pub use model::partition::consumed::{ConsumedPartition, LastFetch, RecordDefect};
 pub use model::partition::lag_trend::{LagSample, LagTrend};
 pub use model::partition::produced::ProducedPartition;
-pub use model::partition::producer_account::{Duplicates, ProducerAccount};
+pub use model::partition::producer_account::ProducerAccount;
 pub use model::partition::reader_account::{ReaderAccount, ReaderChange, ReaderId, ReaderKey, Rewind};
-pub use model::partition::rejections::LostRecords;
 pub use model::partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange, ShrunkIsr};
 pub use model::partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
-pub use model::partition::truncation::{Logs, Truncation};
 pub use model::timeline::changes::{BrokerChange, Change, ChangeId, ElectionRound, GroupChange};
 pub use model::timeline::cluster_changes::{Author, MAX_CLUSTER_CHANGES, MAX_LISTED, RecordedChange};
+pub use query::balance::{Balance, LedgerCounts};
 pub use query::capture::{CapturedPeers, LastTraffic, Senders};
 pub use query::consumer_lag::CurrentOffsets;
 pub use query::departed::ClientsAndGroups;

@@ -13,8 +13,8 @@ use crate::model::evicted::Evicted;
 use crate::model::group::Groups;
 use crate::model::ids::NodeId;
 use crate::model::latency::LatencyState;
+use crate::model::ledger::Ledger;
 use crate::model::partition::PartitionState;
-use crate::model::partition::producer_account::Duplicates;
 use crate::model::partition::reader_account::{ReaderChange, ReaderKey};
 use crate::model::partition::replicas::PartitionChange;
 use crate::model::timeline::TimelineState;
@@ -43,6 +43,8 @@ pub struct State {
     pub groups: Groups,
     /// The topics, their replicas, and the progress of producers and consumers in them.
     pub partitions: PartitionState,
+    /// What has become of the records that were produced.
+    pub ledger: Ledger,
     /// The brokers, the quorum and the metadata log.
     pub cluster: ClusterState,
     /// The latency breakdowns and request patterns of clients.
@@ -91,8 +93,6 @@ pub enum Transition {
     LagGrew(TopicPartition),
     /// The names of some topic ids have become known, and the state of those topics is now stored under their names.
     TopicsNamed,
-    /// A producer has sent records that may now be in the log twice.
-    Duplicates(Duplicates),
     /// A change of the cluster has undone the previous one.
     Reverted(ChangeSubject),
 }

@@ -7,6 +7,7 @@ pub mod clients;
 pub mod connections;
 pub mod controller_connections;
 pub mod group;
+pub mod ledger;
 pub mod messages;
 pub mod metadata_log;
 pub mod producers;

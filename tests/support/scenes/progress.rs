@@ -57,6 +57,8 @@ pub struct Produce {
     pub transactional_id: Option<&'static str>,
     /// The timestamp of the record, in milliseconds since the epoch.
     pub timestamp_ms: i64,
+    /// The value of the record, if it is not `text`.
+    pub value: Option<&'static str>,
     /// The index of the partition.
     pub partition: i32,
     /// The offset that the broker assigns to the record.
@@ -75,7 +77,8 @@ pub fn produce_to(scenario: &mut Scenario, leader: Address, produce: Produce) {
     scenario.client_id = "shop";
     let connection = scenario.connect_to(HOST_2, leader);
 
-    let batch = batch_at_time(produce.timestamp_ms, 0, 0, 1, &record(0, b"text"));
+    let value = produce.value.unwrap_or("text");
+    let batch = batch_at_time(produce.timestamp_ms, 0, 0, 1, &record(0, value.as_bytes()));
     let partition = PartitionProduceData::default()
         .with_index(produce.partition)
         .with_records(Some(batch.into()));

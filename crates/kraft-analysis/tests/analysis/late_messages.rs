@@ -81,7 +81,8 @@ fn a_late_produce_response_proves_an_append_but_no_log_end() {
         scenario.request(retry, 9, &produce_request());
         scenario
     };
-    assert!(has_rule(&scene(SERVER), "log_truncated"));
+    // The request with the lower offset was sent first, so it may have been appended first.
+    assert!(!has_rule(&scene(SERVER), "log_truncated"));
     let late = scene(CLIENT);
     assert!(!has_rule(&late, "log_truncated"));
     assert!(has_rule(&late, "retry_without_idempotence"));

@@ -13,6 +13,7 @@ mod group;
 mod latency;
 pub mod protocol;
 mod quorum;
+mod remainders;
 mod request;
 mod revise;
 mod routine_errors;
@@ -36,6 +37,7 @@ use kraft_protocol::util::{ConnectionId, Direction, PduId};
 use kraft_state::{State, Transition};
 
 use crate::checks::giving_up::ClientSuccesses;
+use crate::checks::remainders::TopicRemainder;
 use crate::{
     Attributes, Component, Engine, EventLabel, FailureSink, Finalizer, FindingOrigin, Location, Recorder, Rule,
 };
@@ -173,12 +175,14 @@ pub fn at_end(engine: &Engine, state: &State) -> Engine {
 
 fn check_end(state: &State, out: &mut Finalizer) {
     let successes = ClientSuccesses::new(state, out.engine());
+    let balance = state.balance();
+    let remainders = TopicRemainder::all(&balance);
     endpoint::at_end(state, &successes, out);
     request::at_end(state, &successes, out);
     quorum::at_end(state, out);
     broker::at_end(state, out);
     group::at_end(state, out);
-    delivery::at_end(state, out);
+    delivery::at_end(state, &remainders, out);
     latency::at_end(state, out);
     request::errors::drop_resolved_damage(out);
     out.retract_mixed();
@@ -187,5 +191,5 @@ fn check_end(state: &State, out: &mut Finalizer) {
     revise::victims::at_end(state, out);
     revise::planned::at_end(state, out);
     revise::afterwards::at_end(state, out);
-    request::lost::at_end(state, out);
+    request::lost::at_end(&remainders, out);
 }

@@ -125,6 +125,8 @@ pub struct Failure {
     pub(super) circumstances: Circumstances,
     /// Whether the episode is serious however short it is, like a restart.
     pub(crate) is_setback: bool,
+    /// Whether the failure is that the records in the ledger are proven not to add up.
+    pub(crate) is_remainder: bool,
     /// Whether the failure passes by itself, like slowness or a retriable error.
     pub(super) fades: bool,
     /// Set if each attempt is a normal step, so that only a loop of them counts.
@@ -167,6 +169,7 @@ impl Failure {
             grace: TimeDelta::ZERO,
             circumstances: Circumstances::default(),
             is_setback: false,
+            is_remainder: false,
             fades: false,
             repeat: None,
         }
@@ -319,6 +322,12 @@ impl Failure {
     /// Makes the episode serious however short it is.
     pub(crate) const fn setback(mut self) -> Failure {
         self.is_setback = true;
+        self
+    }
+
+    /// Marks a proven remainder of the ledger, which `--follow` prints even if it is a warning or follows from another fault.
+    pub(crate) const fn remainder(mut self) -> Failure {
+        self.is_remainder = true;
         self
     }
 

@@ -108,17 +108,27 @@ impl<'a> Finalizer<'a> {
         self.engine.discard_current(component, symptom);
     }
 
-    /// Removes and returns the open and past episodes of one detail of a component whose failure `is_taken`.
+    /// The open and past episodes of one detail of a component whose failure `is_wanted`.
+    pub(crate) fn find(
+        &self,
+        component: Component,
+        detail: Detail,
+        is_wanted: impl Fn(&Failure) -> bool,
+    ) -> Vec<Arc<Episode>> {
+        let open = self.engine.open.of_detail(component, detail);
+        let past = self.engine.past.of_detail(component, detail);
+        let episodes = open.iter().chain(past);
+        Vec::from_iter(episodes.filter(|episode| is_wanted(&episode.failure)).cloned())
+    }
+
+    /// Like [`find`](Self::find), but also removes the episodes.
     pub(crate) fn take(
         &mut self,
         component: Component,
         detail: Detail,
         is_taken: impl Fn(&Failure) -> bool,
     ) -> Vec<Arc<Episode>> {
-        let open = self.engine.open.of_detail(component, detail);
-        let past = self.engine.past.of_detail(component, detail);
-        let episodes = open.iter().chain(past);
-        let taken = Vec::from_iter(episodes.filter(|episode| is_taken(&episode.failure)).cloned());
+        let taken = self.find(component, detail, is_taken);
         for episode in &taken {
             self.engine.discard(episode);
         }

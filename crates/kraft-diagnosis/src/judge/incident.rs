@@ -170,6 +170,13 @@ fn can_explain(culprit: &JudgedEpisode, victim: &JudgedEpisode, entity: Entity) 
         let shares_target = matches!(entity, Entity::Partition(_)) && !has_own_reason;
         return is_same_response || shares_target || matches!(entity, Entity::Group(_));
     }
+    // A producer that gives up records causes nothing else. But the errors that it gets for them belong to its entry.
+    let has_given_up =
+        culprit.is_remainder() && culprit.status == Status::Problem && culprit.component.client().is_some();
+    if has_given_up && !culprit.is_rejection() {
+        let [error, other] = [culprit, victim].map(|problem| problem.episode.failure.attributes.error);
+        return error.is_some() && error == other;
+    }
     let is_delay = culprit.is_outage() || culprit.episode.failure.symptom.blame == Blame::Consequence;
     // The programs on a host may share a client id. So a rejection says nothing about their other requests, one group says
     // nothing about another, and neither does one slow server.

@@ -105,6 +105,11 @@ impl JudgedEpisode {
         self.episode.failure.persistence() == Persistence::Damage && self.status <= Status::Warning
     }
 
+    /// Whether the problem is that records are proven not to add up.
+    pub fn is_remainder(&self) -> bool {
+        self.episode.failure.is_remainder && self.status <= Status::Warning
+    }
+
     /// Whether the problem only repeats an error that healthy clients get, too. The table of errors has those.
     pub(super) fn is_routine(&self, state: &State) -> bool {
         let Component::Client(client, Some(api)) = self.component else {

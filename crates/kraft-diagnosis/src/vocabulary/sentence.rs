@@ -294,6 +294,8 @@ pub struct Sentence {
     audience: Audience,
     /// Whether it is left out of the hash of the sentence that it is a part of.
     is_example: bool,
+    /// Whether its hash differs from that of a sentence with the same words.
+    is_apart: bool,
 }
 
 /// The `clone` of `SmallVec` rounds its capacity up, which adds megabytes to a report of thousands of problems.
@@ -315,6 +317,7 @@ impl Sentence {
             certainty: Certainty::Proven,
             audience: Audience::DEFAULT,
             is_example: false,
+            is_apart: false,
         }
     }
 
@@ -339,6 +342,12 @@ impl Sentence {
     /// Says that this part only describes one of the occurrences. It is left out of the hash of the enclosing sentence.
     pub(crate) const fn example(mut self) -> Sentence {
         self.is_example = true;
+        self
+    }
+
+    /// The same words with another [wording](Sentence::wording), so that they get an entry of their own.
+    pub(crate) const fn set_apart(mut self) -> Sentence {
+        self.is_apart = true;
         self
     }
 
@@ -573,7 +582,7 @@ impl From<&'static str> for Sentence {
 
 impl Hash for Sentence {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.template.text.hash(hasher);
+        (self.template.text, self.is_apart).hash(hasher);
         for value in &self.values {
             value.hash(hasher);
         }

@@ -11,6 +11,7 @@ mod errors;
 mod failures;
 pub(crate) mod groups;
 mod latency;
+mod ledger;
 pub(crate) mod members;
 mod offsets;
 pub(crate) mod producers;
@@ -29,10 +30,11 @@ use super::section::TableSection;
 use super::selection::Selection;
 
 /// A constructor for each table, in the order of the overview.
-pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 14] = [
+pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 15] = [
     new::<clients::ClientTable>,
     new::<errors::ErrorTable>,
     new::<producers::ProducerTable>,
+    new::<ledger::LedgerTable>,
     new::<consumers::ConsumerTable>,
     new::<groups::GroupTable>,
     new::<members::MemberTable>,

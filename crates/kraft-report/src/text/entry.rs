@@ -3,7 +3,7 @@
 use std::fmt::{self, Display, Write};
 use std::io;
 
-use anstyle::AnsiColor::{Green, Red};
+use anstyle::AnsiColor::{Green, Red, Yellow};
 use kraft_diagnosis::{Certainty, EntryState, error_name};
 use kraft_protocol::util::Timestamp;
 
@@ -235,6 +235,7 @@ impl ProblemUpdate {
     pub fn write_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
         let entry = &self.problem;
         let (change, color) = match (self.is_closed, entry.state) {
+            (false, _) if self.is_warning => ("opened as a warning", Yellow.on_default()),
             (false, _) => ("opened", Red.on_default()),
             (true, EntryState::Ongoing) => ("downgraded", NORMAL),
             (true, EntryState::LastSeen) => ("closed", NORMAL),

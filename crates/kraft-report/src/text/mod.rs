@@ -3,6 +3,7 @@
 
 pub(crate) mod entry;
 pub(crate) mod layout;
+mod ledger;
 pub(crate) mod lines;
 pub(crate) mod report;
 pub(crate) mod table;

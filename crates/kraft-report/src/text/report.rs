@@ -361,7 +361,10 @@ impl<'a> ReportWriter<'a> {
     fn add_header(&mut self) {
         let Report { verdict, masked, .. } = *self.report;
         self.add_verdict_line();
-        if let Some(line) = self.report.capture_line() {
+        for line in [self.report.capture_line(), self.report.ledger_line()]
+            .into_iter()
+            .flatten()
+        {
             self.lines.paragraph(NORMAL, "", &line);
         }
         if verdict == Verdict::Ok {

@@ -100,6 +100,6 @@ fn related_damage_is_shown_without_verbose() {
     let capture = read_capture("captures/verdicts/retry-during-outage.pcap.zst");
     let report = kraft_capture::report_from(&capture[..]).expect("a capture");
     expect![[r#"
-        15:29:05 to 15:29:35, last seen: Client search-created-api-40 retries without idempotence: its batches for search.created-3 have no producer id, so the broker cannot detect duplicates. Client search-created-api-40 sent 6 records to search.created-3 again although the first attempt may have been appended, so they may be written twice. Enable idempotence (enable.idempotence), and find out why the first attempt was not acknowledged in time. Client settings have their Java names here.
+        15:29:05 to 15:29:35, last seen: Client search-created-api-40 retries without idempotence: its batches for topic search.created have no producer id, so the broker cannot detect duplicates. Client search-created-api-40 sent 6 records to search.created-3 (among offsets 212 to 217) again although the first attempt may have been appended, so they may be written twice. Enable idempotence (enable.idempotence), and find out why the first attempt was not acknowledged in time. Client settings have their Java names here.
         1 not shown."#]].assert_eq(&related_lines(&report.to_string()).join("\n"));
 }

@@ -5,6 +5,7 @@ mod changes;
 mod events;
 mod headline;
 mod html;
+mod ledger;
 mod mask;
 mod numbers;
 mod overview;

@@ -17,6 +17,7 @@ mod quotas;
 pub mod redirects;
 mod registration;
 mod replicas;
+pub(crate) mod retries;
 mod sasl;
 mod traffic;
 pub mod versions;

@@ -38,8 +38,6 @@ pub struct ProduceInfo {
     pub(crate) transactional_id: Option<Name>,
     /// Whether the broker only responds once all in-sync replicas have the records (`acks=all`).
     pub is_acks_all: bool,
-    /// Whether the leader responds as soon as it has the records itself (`acks=1`).
-    pub(crate) is_acks_1: bool,
 }
 
 impl ProduceInfo {
@@ -80,7 +78,6 @@ impl ProduceInfo {
             first_timestamp: first_batch.and_then(|batch| record_timestamp(batch.base_timestamp()?)),
             transactional_id: transactional_id.map(|id| names.intern(NameKind::Id, id)),
             is_acks_all: request.acks() == Some(ACKS_ALL),
-            is_acks_1: request.acks() == Some(1),
         }
     }
 }
@@ -167,6 +164,12 @@ impl PartitionEntry<'_> {
     /// The offset of the first appended record; `None` after an error.
     pub(crate) fn base_offset(&self) -> Option<i64> {
         self.if_appended(|partition| partition.base_offset())
+    }
+
+    /// The offset at which the leader has appended the records before it has failed; `None` if it has not.
+    pub(crate) fn offset_despite_error(&self) -> Option<i64> {
+        let partition: produce_response::PartitionResponse = self.view.cast()?;
+        partition.base_offset().filter(|offset| *offset >= 0)
     }
 
     /// The log start offset after the append; `None` after an error, and in versions that do not have it.

@@ -2,7 +2,7 @@
 //!
 //! Each part of the state has a folder. All may use [`ids`] and [`occurrences`], and each may only use the folders before
 //! it in this order: [`capture`], [`latency`], [`endpoint`], [`timeline`], [`connection`], [`cluster`], [`client`],
-//! [`partition`], [`group`].
+//! [`partition`], [`ledger`], [`group`].
 
 pub(crate) mod capture;
 pub(crate) mod client;
@@ -13,6 +13,7 @@ pub(crate) mod evicted;
 pub(crate) mod group;
 pub(crate) mod ids;
 pub(crate) mod latency;
+pub(crate) mod ledger;
 pub(crate) mod occurrences;
 pub(crate) mod partition;
 pub(crate) mod timeline;

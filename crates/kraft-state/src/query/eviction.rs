@@ -8,7 +8,7 @@ use crate::state::State;
 impl State {
     /// The number of evicted entries of each kind, with the name of the kind in the report.
     /// [`Coverage`](crate::Coverage) counts the evictions that lose messages.
-    pub fn evictions(&self) -> [(&'static str, Overflow); 8] {
+    pub fn evictions(&self) -> [(&'static str, Overflow); 9] {
         let fetch_offsets: Overflow = self
             .connections()
             .map(|connection| connection.fetch.offsets.overflow())
@@ -25,7 +25,11 @@ impl State {
                     + self.latency.windows.periods.overflow(),
             ),
             ("groups or their members", self.groups.evicted()),
-            ("topics or partitions", self.partitions.evicted() + fetch_offsets),
+            (
+                "topics or partitions",
+                self.partitions.evicted() + self.ledger.evicted_partitions() + fetch_offsets,
+            ),
+            ("failed records", self.ledger.evicted_records()),
             ("brokers or nodes", self.cluster.node_evictions()),
             ("clusters or their metadata", self.cluster.cluster_evictions()),
             ("events", self.timeline.changes.evicted()),

@@ -3,6 +3,7 @@
 //! A question that needs only one part of the state is a method of that part, in `model`.
 
 mod activity;
+pub(crate) mod balance;
 mod broker;
 mod byte_account;
 pub(crate) mod capture;
@@ -15,10 +16,12 @@ mod endpoint;
 mod eviction;
 mod group;
 mod hosts;
+mod ledger;
 pub(crate) mod member_fetches;
 mod partition;
 mod quorum;
 pub mod raft;
+mod settlement;
 pub(crate) mod status;
 pub(crate) mod unidentified;
 pub(crate) mod waits;

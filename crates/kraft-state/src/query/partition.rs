@@ -1,10 +1,9 @@
-//! What the state shows about a partition: the fetches of a consumer, deletions, ISR reports and lost records.
+//! What the state shows about a partition: the fetches of a consumer, deletions and ISR reports.
 
 use kraft_protocol::util::{Endpoint, Name, NameKind, Timestamp};
 
 use crate::facts::{ClientKey, Facts, TopicPartition};
 use crate::model::partition::lifetimes::DeletedTopic;
-use crate::model::partition::rejections::{LostRecords, Rejections};
 use crate::model::partition::replicas::{IsrReport, IsrSource};
 use crate::state::State;
 
@@ -67,12 +66,5 @@ impl IsrReport {
             cluster: state.cluster_at(response.server),
             knows_replicas: source != IsrSource::Log || state.host_facts(response.server.host).knows_replicas,
         }
-    }
-}
-
-impl Rejections {
-    /// The records that are lost if the capture ends now.
-    pub fn lost<'a>(&'a self, state: &'a State) -> impl Iterator<Item = LostRecords> + 'a {
-        self.lost_at(state.now, &state.connections)
     }
 }

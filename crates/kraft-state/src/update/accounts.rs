@@ -1,96 +1,26 @@
-//! Updates the accounts of producers and readers, one partition at a time. Only a report needs them.
+//! Updates the accounts of readers, one partition at a time. Only a report needs them.
 
-use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE};
-use kraft_protocol::util::PduId;
+use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_RESPONSE};
+use kraft_protocol::util::FrameRef;
 
-use super::acknowledged;
+use super::ledger;
 use crate::facts::{ClientKey, Facts, FetchedPartition, PartitionEntry, TopicPartition};
-use crate::model::partition::producer_account::{BatchResult, Duplicates, ProducerAccount};
 use crate::model::partition::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
-use crate::model::partition::rejections::{BatchOutline, Rejections};
 use crate::state::{State, Transition};
 use crate::thresholds::LATE_RESPONSE;
 
-/// Counts the partitions of a message, before the other updates.
+/// Counts the partitions of a response to a reader, before the other updates.
 pub fn apply(facts: &Facts, state: &mut State) {
-    if facts.request_info.is_controller_request() {
+    let is_to_reader = facts.request.is_some() && facts.kind.id != PRODUCE_RESPONSE.id;
+    if !is_to_reader || facts.is_too_late || facts.request_info.is_controller_request() {
         return;
     }
     for partition in facts.partitions {
-        match facts.request {
-            None if facts.kind.id == PRODUCE_REQUEST.id => {
-                let duplicates = on_sent(partition, facts, state);
-                state.transitions.extend(duplicates.map(Transition::Duplicates));
-            }
-            None => return,
-            Some(request) if facts.kind.id == PRODUCE_RESPONSE.id => on_result(partition, facts, request, state),
-            Some(_) if facts.is_too_late => return,
-            Some(_) if facts.kind.id == FETCH_RESPONSE.id => on_fetched(partition, facts, state),
-            Some(_) => on_acquired(partition, facts, state),
+        if facts.kind.id == FETCH_RESPONSE.id {
+            on_fetched(partition, facts, state);
+        } else {
+            on_acquired(partition, facts, state);
         }
-    }
-}
-
-/// Counts the records in a Produce request. Returns the duplicates if they may now be in the log twice.
-fn on_sent(partition: &PartitionEntry, request: &Facts, state: &mut State) -> Option<Duplicates> {
-    let target = partition.target(&state.names)?;
-    let key = (request.client, target);
-    // Without its header, nothing tells whether the batch is an idempotent retry.
-    let before = partition
-        .first_batch()
-        .and_then(|_| acknowledged::at_other_server(target, request, state));
-    let outline = BatchOutline::of(partition);
-    update_rejections(key, state, |rejections| rejections.on_sent(&outline));
-    let account = state
-        .partitions
-        .producer_accounts
-        .get_or_insert_with(key, ProducerAccount::new);
-    account.add_batch(target, outline, request, before, &state.connections)
-}
-
-/// Counts a result in the response to the Produce `request`.
-fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state: &mut State) {
-    let Some(target) = partition.target(&state.names) else {
-        return;
-    };
-    let key = (response.client, target);
-    let Some(account) = state.partitions.producer_accounts.get_mut(&key) else {
-        return;
-    };
-    if account.has_given_up(request) {
-        state.partitions.appends.given_up.insert(request);
-        return;
-    }
-    let before = account.acknowledged_before(request);
-    let error = partition.error.into();
-    match account.add_result(request, error, response) {
-        Some(BatchResult::Acknowledged(batch, request)) => update_rejections(key, state, |rejections| {
-            rejections.on_acknowledged(&batch, request, response.connection);
-        }),
-        // A batch whose header is missing or invalid has no records to count.
-        Some(BatchResult::Rejected(batch)) if batch.records > 0 => {
-            state.partitions.rejections.entry(key);
-            update_rejections(key, state, |rejections| {
-                rejections.on_rejected(batch, error, response);
-            });
-        }
-        Some(BatchResult::Rejected(_)) | None => {}
-    }
-    if response.is_too_late {
-        return;
-    }
-    if let Some(offset) = partition.base_offset() {
-        acknowledged::on_append(target, offset, before, response, state);
-    }
-}
-
-/// Changes the rejections of a producer in a partition, if it has any, and removes their entry once none is left.
-fn update_rejections(key: (ClientKey, TopicPartition), state: &mut State, update: impl FnOnce(&mut Rejections)) {
-    let all = &mut state.partitions.rejections;
-    let Some(rejections) = all.get_mut(&key) else { return };
-    update(rejections);
-    if rejections.is_empty() {
-        all.remove(&key);
     }
 }
 
@@ -114,12 +44,18 @@ fn on_fetched(partition: &PartitionEntry, response: &Facts, state: &mut State) {
     count_fetched((reader, target), partition, response, state);
 }
 
+/// Enters that the high watermark has stood still since a reader's previous response for a partition. Returns that response.
+fn end_unchanged_watermark(key: ReaderKey, state: &mut State) -> Option<FrameRef> {
+    let account = state.partitions.reader_accounts.get(&key)?;
+    let previous = account.last_response.frame_ref();
+    if let Some(sample) = state.unchanged_watermark(account) {
+        ledger::on_watermark(key.1, &sample, state);
+    }
+    Some(previous)
+}
+
 fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, state: &mut State) {
-    let previous_frame = state
-        .partitions
-        .reader_accounts
-        .get(&key)
-        .map(|account| account.last_response.frame_ref());
+    let previous_frame = end_unchanged_watermark(key, state);
     let follows_gap = previous_frame.is_some_and(|since| state.gap_after(response.client.into(), since).is_some());
     let mut on_change = |change| state.transitions.push(Transition::Reader(key, change));
     let connection = state.connections.get(response.connection);
@@ -168,6 +104,7 @@ fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, s
     let is_pipelined = response.request.is_some_and(|request| request < previous_response.pdu);
     let is_prompt = response.now - previous_response.time <= LATE_RESPONSE;
     let is_continuous = previous.is_some() && !is_pipelined && !follows_gap && is_prompt;
+    let skipped_before = account.skipped;
     let skipped = match consumed {
         Some(consumed) if is_continuous => account.count_skipped(&fetched, consumed),
         _ => None,
@@ -177,6 +114,18 @@ fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, s
     let rewound = consumed.and_then(|consumed| account.count_rewind(&fetched, consumed, response.connection));
     for change in [skipped, aborted, redelivered, rewound].into_iter().flatten() {
         on_change(change);
+    }
+    if skipped.is_some() {
+        add_skipped_to_group(client, target, account.skipped - skipped_before, state);
+    }
+}
+
+fn add_skipped_to_group(client: ClientKey, target: TopicPartition, count: u64, state: &mut State) {
+    let group = state.group_of_consumer(client, target);
+    if let Some(group) = group.and_then(|group| state.groups.all.peek_mut(&group)) {
+        group.partitions.update(target, |progress| {
+            progress.ledger.get_or_insert_default().counts.add_skipped(count);
+        });
     }
 }
 

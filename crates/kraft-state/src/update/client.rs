@@ -28,7 +28,10 @@ pub(super) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo
     let client = state.clients.all.entry(facts.client);
     match name.kind() {
         NameKind::Topic => client.topic = Some(name),
-        NameKind::Group => client.coordinator_group = Some(name),
+        NameKind::Group => {
+            let earlier = client.coordinator_group.replace(name);
+            client.has_sought_several_groups |= earlier.is_some_and(|earlier| earlier != name);
+        }
         _ => {}
     }
 

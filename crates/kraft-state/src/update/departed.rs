@@ -5,6 +5,7 @@
 
 use foldhash::{HashMap, HashSet};
 
+use super::ledger::retire_clients;
 use crate::facts::ClientKey;
 use crate::model::evicted::EvictedGroup;
 use crate::model::partition::reader_account::ReaderId;
@@ -31,6 +32,7 @@ impl State {
 
     fn evict_clients(&mut self, departed: &HashSet<ClientKey>) {
         let stays = |client: ClientKey| !departed.contains(&client);
+        retire_clients(departed, self);
         self.evicted.clients.extend(departed);
         self.clients.all.retain(|client, _| stays(client));
         self.clients.producers.retain(|_, producer| stays(producer.client));

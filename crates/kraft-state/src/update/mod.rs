@@ -3,7 +3,6 @@
 //! [`pdu`] has the steps before and after that, and [`eviction`] and [`departed`] remove what is no longer needed.
 
 pub mod accounts;
-mod acknowledged;
 mod broker;
 mod capture;
 mod client;
@@ -18,6 +17,7 @@ mod eviction;
 pub(crate) mod group;
 mod group_history;
 pub mod latency;
+mod ledger;
 mod metadata_log;
 pub mod pdu;
 mod progress;
@@ -81,6 +81,9 @@ pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
         );
         return RequestInfo::Produce(info);
     }
+    if !state.ledger.is_skipped {
+        apply_to_ledger(facts, state);
+    }
     let is_transfer = facts.kind.key == PRODUCE_REQUEST.key || is_fetch_api(facts.kind.key);
     if is_transfer && facts.direction == Direction::Response && !facts.is_too_late {
         apply_transfer_result(facts, state);
@@ -112,6 +115,15 @@ pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     metadata_log::on_message(facts, state);
     merge_named_topics(facts.id, state);
     info
+}
+
+/// Enters a response into the ledger. A Produce request is [entered](pdu::DecodedPdu::record_sent_records) after the check of its batches.
+fn apply_to_ledger(facts: &Facts, state: &mut State) {
+    if facts.kind.id == PRODUCE_RESPONSE.id {
+        ledger::on_produce_response(facts, state);
+    } else if facts.kind.id == FETCH_RESPONSE.id && facts.quorum_message.is_none() && !facts.is_too_late {
+        ledger::on_fetch_response(facts, state);
+    }
 }
 
 /// Records whether a response to a Produce or Fetch request has an error, and where it sends its client.

@@ -6,6 +6,7 @@ use kraft_protocol::views::{ListOffsetsRequest, ListOffsetsResponse, OffsetFetch
 use smallvec::SmallVec;
 
 use super::group_history::record_lag;
+use super::ledger::{self, GroupEntry};
 use crate::facts::{
     ChangeSubject, ChangeValue, ClientKey, Facts, FetchedPartition, PartitionEntry, PendingCommit, ProduceInfo,
     RequestInfo, ResponseError, TopicPartition, offsets,
@@ -14,12 +15,12 @@ use crate::model::connection::fetch::FetchHistory;
 use crate::model::group::progress::{CommittedOffset, GroupFetch, GroupProgress, Restarts, StartAtEnd};
 use crate::model::latency::patterns::CommitProgress;
 use crate::model::latency::tracker::FetchStats;
+use crate::model::ledger::truncation::{Logs, Truncation};
 use crate::model::occurrences::{RepeatedOffset, UsualDelay};
 use crate::model::partition::consumed::{LastFetch, PendingResume};
 use crate::model::partition::lag_trend::LagSample;
 use crate::model::partition::log_end::EndSample;
 use crate::model::partition::produced::{LastAppend, ProducedPartition, TransactionStart};
-use crate::model::partition::truncation::{Logs, Truncation};
 use crate::state::{State, Transition};
 
 /// The history of a client after one more Fetch response.
@@ -73,6 +74,7 @@ pub(super) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], 
         let consumed = state.partitions.consumed.entry((facts.client, fetched.target));
         let previous = consumed.last;
         let resuming = consumed.resuming;
+        let entry = GroupEntry::before(consumed);
         consumed.record_fetch(fetched, facts.connection, response);
         consumed.update_backlog_trend(fetched, response, pause);
         if consumed
@@ -93,6 +95,9 @@ pub(super) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], 
         }
         if let Some(group) = group {
             record_group_fetch(facts, fetched, group, resuming, state);
+            if !state.ledger.is_skipped {
+                ledger::on_group_fetch(facts, fetched, group, &entry, state);
+            }
             last_group = Some(group);
         }
     }
@@ -150,16 +155,15 @@ fn record_truncation(facts: &Facts, last: LastFetch, fetched: &FetchedPartition,
         from: last.next_offset,
         to: fetched.end_offset,
         reached_in: last.response,
+        server: former,
         is_of_appends: false,
         acks_1_client: None,
         response: facts.pdu_ref(),
         servers: if is_one_log { None } else { Some([former, facts.server]) },
         logs: Logs::Unknown,
+        forgotten_records: 0,
     };
-    state
-        .partitions
-        .truncations
-        .get_or_insert_with(fetched.target, || truncation);
+    state.ledger.add_truncation(fetched.target, truncation);
 }
 
 /// Applies one fetched partition to the progress of its group. `resuming` is set for the consumer's first fetch since
@@ -256,18 +260,17 @@ pub(super) fn on_offset_fetch_response(facts: &Facts, response: OffsetFetchRespo
         _ => None,
     };
     for (group, offsets) in offsets::committed_offsets(response, requested, &state.names) {
+        let is_resuming = requested.is_some() && facts.errors.errors.is_empty();
+        if is_resuming && !state.ledger.is_skipped {
+            ledger::on_stored_offsets(group, &offsets, facts.now, &mut state.ledger);
+        }
         for (target, offset) in offsets {
             let committed = if offset >= 0 { Some(offset) } else { None };
             if let Some(offset) = committed {
                 record_fetched_offset(group, target, offset, facts.pdu_ref(), state);
             }
-            if requested.is_some() && facts.errors.errors.is_empty() {
-                let resuming = PendingResume {
-                    group,
-                    committed,
-                    has_sought_end: false,
-                    response: facts.id,
-                };
+            if is_resuming {
+                let resuming = PendingResume::new(group, committed, facts.pdu_ref());
                 state.partitions.consumed.entry((facts.client, target)).resuming = Some(resuming);
             }
         }
@@ -314,8 +317,8 @@ pub(super) fn on_list_offsets_request(facts: &Facts, request: ListOffsetsRequest
             continue;
         };
         consumed.rewinds = None;
-        if let Some(resuming) = &mut consumed.resuming {
-            resuming.has_sought_end = is_latest;
+        if let (Some(resuming), true) = (&mut consumed.resuming, is_latest) {
+            resuming.on_end_sought();
         }
     }
     if !offsets::asks_for_high_watermarks(request) {
@@ -338,6 +341,13 @@ pub(super) fn on_list_offsets_response(facts: &Facts, response: ListOffsetsRespo
                 leader: facts.server,
             };
             state.partitions.log_ends.record_listed(target, sample);
+            let consumed = state.partitions.consumed.peek_mut(&(facts.client, target));
+            if let Some(resuming) = consumed.and_then(|consumed| consumed.resuming.as_mut()) {
+                resuming.on_end_listed(offset);
+            }
+            if let Some(sample) = state.watermark_in(facts, offset) {
+                ledger::on_watermark(target, &sample, state);
+            }
         }
     }
 }
@@ -367,7 +377,7 @@ pub(super) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: 
     let mut total = CommitProgress::default();
     for (target, offset) in accepted {
         let committed = CommittedOffset { offset, by, response };
-        if record_commit(facts.client, commit.group, target, committed, &mut total, state) {
+        if record_commit(facts, commit.group, target, committed, &mut total, state) {
             advanced.push((target, offset));
         }
     }
@@ -391,7 +401,7 @@ pub(super) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: 
 /// Applies the offset that a client has committed in one partition, and adds it to the `total` of its request. Returns
 /// whether it is the first one or advances.
 fn record_commit(
-    client: ClientKey,
+    facts: &Facts,
     name: Name,
     target: TopicPartition,
     committed: CommittedOffset,
@@ -401,18 +411,24 @@ fn record_commit(
     let CommittedOffset { offset, response, .. } = committed;
     let mut has_backlog = false;
     let mut last_record = None;
-    if let Some(consumed) = state.partitions.consumed.get_mut(&(client, target)) {
+    if let Some(consumed) = state.partitions.consumed.get_mut(&(facts.client, target)) {
         consumed.record_commit(offset);
         has_backlog = consumed.has_records_from(offset);
         last_record = consumed.last_record();
     }
     total.has_backlog |= has_backlog;
 
+    if !state.ledger.is_skipped {
+        ledger::on_group_commit(name, target.topic, &mut state.ledger);
+    }
     let log_end = state.partitions.log_ends.watch(target);
     let group = state.groups.entry(name);
     group.has_exact_commit |= last_record.is_some_and(|last| offset > last);
     let occupied_since = group.occupied_since.map(|since| since.pdu);
     group.partitions.update(target, |progress| {
+        if let Some(ledger) = &mut progress.ledger {
+            ledger.on_commit(facts.connection);
+        }
         if let Some(previous) = progress.committed {
             let records = offset.saturating_sub(previous.offset).max(0);
             total.records = total.records.saturating_add(records);
@@ -559,12 +575,7 @@ pub(super) fn on_produce_response(
         let (Some(target), Some(offset)) = (partition.target(&state.names), partition.base_offset()) else {
             continue;
         };
-        let append = LastAppend {
-            offset,
-            server,
-            response,
-            is_acks_1: request.is_some_and(|request| request.is_acks_1),
-        };
+        let append = LastAppend { offset, response };
         let log_end = EndSample {
             offset: offset.saturating_add(1),
             response,
@@ -589,36 +600,10 @@ pub(super) fn on_produce_response(
         }
 
         state.partitions.log_ends.record_appended(target, log_end);
-        let previous = std::mem::replace(&mut produced.last, append);
+        produced.last = append;
         produced.log_start_offset = partition.log_start_after_append();
 
-        compare_appends(client, target, previous, append, state);
         record_cluster_of_append(client, target.topic, server, state);
-    }
-}
-
-/// Records a truncation if an `append` reuses an offset up to that of the `previous` one.
-fn compare_appends(
-    client: ClientKey,
-    target: TopicPartition,
-    previous: LastAppend,
-    append: LastAppend,
-    state: &mut State,
-) {
-    let replicas = &state.partitions.replicas;
-    let follows_election = |it: LastAppend| replicas.unclean_election_before(target, it.response.frame).is_some();
-    // Without an unclean election in between, offset 0 is likely that of a new topic.
-    let is_emptied =
-        append.offset == 0 && previous.offset > 0 && follows_election(append) && !follows_election(previous);
-    let is_truncated = is_emptied || previous.is_truncated_by(append);
-
-    if is_truncated && !state.may_be_deleted(target.topic, previous.response.time, append.server) {
-        let truncation = Truncation::between((client, previous), (client, append));
-        state.partitions.truncations.get_or_insert_with(target, || truncation);
-    } else if !state.partitions.truncations.is_empty()
-        && let Some(truncation) = state.partitions.truncations.get_mut(&target)
-    {
-        truncation.record_append(append);
     }
 }
 

@@ -79,9 +79,16 @@ impl State {
         let all = &mut self.partitions;
         all.consumed.retain(|(_, target), _| stays(target));
         all.produced.retain(|(_, target), _| stays(target));
-        all.acknowledged.retain(|target, _| stays(target));
         all.topic_sizes.retain(|topic, _| !recreated.contains(&topic));
         all.log_ends.retain(stays);
+        self.ledger.forget_offsets(|topic| recreated.contains(&topic));
+        for (name, group) in self.groups.all.iter() {
+            for (target, progress) in group.partitions.all().iter().filter(|(target, _)| !stays(*target)) {
+                if let Some(ledger) = &progress.ledger {
+                    self.ledger.earlier_deliveries.entry((name, target)).add(ledger.counts);
+                }
+            }
+        }
         for group in self.groups.all.peek_all_mut() {
             group.partitions.retain(stays);
         }

@@ -12,7 +12,6 @@ use crate::model::partition::consumed::ConsumedPartition;
 use crate::model::partition::produced::ProducedPartition;
 use crate::model::partition::producer_account::ProducerAccount;
 use crate::model::partition::reader_account::ReaderAccount;
-use crate::model::partition::rejections::Rejections;
 use crate::state::{State, Transition};
 
 /// The number of merges that are always done immediately. Each merge visits all partitions, so further merges are
@@ -51,6 +50,7 @@ pub(super) fn merge_named_topics(current: PduId, state: &mut State) {
     state.partitions.topic_merges += 1;
 
     merge_partitions(state);
+    state.ledger.name_topics(&state.names);
     state.groups.name_topics(&state.names);
     state.timeline.cluster_changes.name_topics(&state.names);
     state.forget_recreated_topics();
@@ -68,10 +68,7 @@ fn merge_partitions(state: &mut State) {
     all.consumed.merge_keys(of_client, ConsumedPartition::merge);
     all.produced.merge_keys(of_client, ProducedPartition::merge);
     all.producer_accounts.merge_keys(of_client, ProducerAccount::merge);
-    all.rejections.merge_keys(of_client, Rejections::merge);
     all.reader_accounts.merge_keys(of_reader, ReaderAccount::merge);
-    all.acknowledged.merge_keys(|target| target.named(names), |_, _| {});
-    all.truncations.merge_keys(|target| target.named(names), |_, _| {});
     all.consumed_topics.merge_keys(of_topic, |(), ()| {});
     all.log_ends.name_topics(names);
     all.replicas.name_topics(names);

@@ -1,5 +1,8 @@
 //! Delivery works if each record is acknowledged, written once, and read once, and if the committed offsets follow.
 
+mod duplicates;
+mod groups;
+mod losses;
 mod metadata_loop;
 mod position;
 mod producer;
@@ -8,16 +11,21 @@ pub(super) mod standstill;
 pub(crate) mod stuck;
 pub(super) mod transactions;
 pub(super) mod truncation;
+mod visibility;
 
 use kraft_protocol::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_RESPONSE};
 use kraft_state::{State, Transition};
 
 use crate::checks::context::Context;
+use crate::checks::remainders::TopicRemainder;
 use crate::{FailureSink, Finalizer, Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
     metadata_loop::RULES,
+    duplicates::RULES,
+    groups::RULES,
+    losses::RULES,
     position::RULES,
     producer::RULES,
     reader::RULES,
@@ -25,6 +33,7 @@ pub(super) static RULES: &[&[&Rule]] = &[
     stuck::RULES,
     transactions::RULES,
     truncation::RULES,
+    visibility::RULES,
 ];
 
 /// Checks what a message shows about the progress of a producer or a consumer.
@@ -43,11 +52,10 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Checks something that a message has changed in the account of a producer or a reader, or in the progress of a group.
+/// Checks something that a message has changed in the account of a reader, or in the progress of a group.
 pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mut Recorder) {
     match transition {
         Transition::Reader(key, change) => reader::on_change(context, *key, *change, out),
-        Transition::Duplicates(duplicates) => producer::on_duplicates(context, duplicates, out),
         Transition::GroupWaits(group, target) if out.engine().depth.prepares_report() => {
             stuck::on_wait(*group, *target, context.state, out);
         }
@@ -56,12 +64,16 @@ pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mu
     }
 }
 
-/// Adds the readers that do not advance, and the records that are lost.
-pub(super) fn at_end(state: &State, out: &mut Finalizer) {
+/// Adds the readers that do not advance, and the records that do not add up.
+pub(super) fn at_end(state: &State, remainders: &[TopicRemainder], out: &mut Finalizer) {
     metadata_loop::at_end(state, out);
     transactions::at_end(state, out);
     producer::at_end(state, out);
     position::at_end(state, out);
     stuck::at_end(state, out);
-    truncation::at_end(state, out);
+    truncation::at_end(state, remainders, out);
+    losses::at_end(remainders, out);
+    duplicates::at_end(remainders, out);
+    visibility::at_end(state, out);
+    groups::at_end(state, out);
 }

@@ -1,29 +1,21 @@
-//! Records are written twice, never acknowledged, or deleted before anybody could read them.
+//! The last requests of a producer get no response, or its records are deleted before anybody could read them.
 
 use foldhash::HashMap;
 use kraft_protocol::bytes::Severity;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::util::{PduRef, Timestamp};
 use kraft_state::facts::{ClientKey, TopicPartition};
-use kraft_state::{Duplicates, Occurrences, ProducedPartition, State};
+use kraft_state::{Occurrences, ProducedPartition, State};
 
-use super::reader::damage;
 use crate::checks::context::Context;
-use crate::checks::words::{counted, the_client};
+use crate::checks::words::the_client;
 use crate::{Argument, Component, Failure, FailureSink, Finalizer, LIKELY, Persistence, Recorder, rules, say};
 
 rules! {
-    /// Fires when a producer resends a batch without a producer id, recognized by its record timestamps, although the
-    /// first attempt reached the server and was not rejected before the append. REQUEST_TIMED_OUT and
-    /// NOT_ENOUGH_REPLICAS_AFTER_APPEND come after it. This is harmless if consumers tolerate duplicates.
-    problem RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice", consequence;
     /// Fires when a producer's first successful Produce request for a partition begins with a batch whose timestamps
     /// are older than the default `retention.ms`, and the log start offset moves past the offset it was given during
     /// the capture. DeleteRecords or `retention.bytes` can have the same effect.
     problem RECORDS_EXPIRED = "records_expired", "Records were produced and then deleted during the capture";
-    /// Fires when a producer resends a batch that has no producer id, although the first attempt reached the server and
-    /// may have been appended, as in `records_duplicated`. This is harmless if consumers tolerate duplicates.
-    cause RETRY_WITHOUT_IDEMPOTENCE = "retry_without_idempotence", "Producer retries without idempotence";
     /// Fires when a producer's first successful Produce request for a partition begins with a batch older than the
     /// default `retention.ms`, and either its timestamp looks like seconds instead of milliseconds, or the records are
     /// deleted during the capture. Topics with unlimited retention or `message.timestamp.type=LogAppendTime` do not
@@ -37,32 +29,6 @@ rules! {
     /// Fires when a connection ends while Produce requests have no response, and the capture has no later Produce request
     /// from that client. The producer may have been stopped on purpose, or may use a broker outside the capture.
     note PRODUCE_UNANSWERED = "produce_unanswered", "Connection ended with unanswered Produce requests, and none followed";
-}
-
-/// Records that a request may write records for the second time. With a producer id, it would not (KIP-98).
-pub(super) fn on_duplicates(context: &Context, duplicates: &Duplicates, out: &mut Recorder) {
-    let Duplicates { target, records, since } = *duplicates;
-    let client = context.facts.client;
-    let text = say!(
-        "{who} sent {records} to {target} again although the first attempt may have been appended, so they may be written twice",
-        who = the_client(client),
-        records = counted(records, "record"),
-        target
-    );
-    let remedy = "Check for duplicates in the topic";
-
-    let failure = damage(&RECORDS_DUPLICATED, context.facts.pdu_ref())
-        .saying(text, remedy)
-        .since(since);
-    let cause = say!(
-        "Client {client} retries without idempotence: its batches for {target} have no producer id, so the broker cannot detect duplicates",
-        client,
-        target
-    );
-    let remedy =
-        "Enable idempotence (`enable.idempotence`), and find out why the first attempt was not acknowledged in time";
-    out.failure(Component::Producer(client, target), failure)
-        .because(RETRY_WITHOUT_IDEMPOTENCE.says(cause, remedy).about(target));
 }
 
 /// Records the partitions in which a Produce response acknowledges records.

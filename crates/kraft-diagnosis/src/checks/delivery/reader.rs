@@ -24,8 +24,9 @@ rules! {
     /// most of the records it receives are repeats. Frequent seeks or pauses also trigger it.
     warning RECORDS_REFETCHED = "records_refetched", "Consumer advances, but keeps refetching records", state;
     /// Fires when a consumer's next Fetch on the same connection promptly jumps past the end of the records it has
-    /// received, with no OffsetFetch, error or capture gap in between. It is harmless if the application seeks forward
-    /// on purpose.
+    /// received, with no OffsetFetch, error or capture gap in between. Without a known group, that is a note. It also fires
+    /// when a consumer starts at the end of a partition, after records that its established group has not had. It is
+    /// harmless if the application seeks forward on purpose.
     problem OFFSETS_SKIPPED = "offsets_skipped", "Consumer has skipped offsets";
     /// Fires when a consumer goes back to the same offset and receives its records many times, or a ShareFetch response
     /// shows a delivery count equal to the default delivery limit. An error handler may be retrying the record on
@@ -73,7 +74,7 @@ pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: 
                 target
             );
             let remedy = "Unless it seeks on purpose, check its error handler and `auto.offset.reset`";
-            out.failure(component, damage(&OFFSETS_SKIPPED, at).saying(text, remedy));
+            out.failure(component, damage(&OFFSETS_SKIPPED, at).saying(text, remedy).remainder());
         }
         ReaderChange::Aborted(records) => on_aborted(context, (reader, target), records, out),
         ReaderChange::Redelivered { offset, count, rewinds } => {

@@ -1,14 +1,15 @@
 //! A partition has lost the records at its end.
 
-use foldhash::HashSet;
+use foldhash::HashMap;
 use kraft_protocol::schema::messages::FETCH_RESPONSE;
-use kraft_protocol::util::{Endpoint, Name, PduRef};
+use kraft_protocol::util::{Endpoint, PduRef};
 use kraft_state::facts::TopicPartition;
-use kraft_state::{Logs, State, Truncation};
+use kraft_state::{Imbalance, LossReason, State, Truncation, TruncationProof};
 
 use crate::checks::broker::replicas::UNCLEAN_ELECTION;
 use crate::checks::context::Context;
-use crate::checks::words::the_client;
+use crate::checks::remainders::TopicRemainder;
+use crate::checks::words::{counted, the_client};
 use crate::{
     Circumstance, Component, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, Sentence, measured,
     rules, say,
@@ -16,7 +17,7 @@ use crate::{
 
 rules! {
     /// Fires when a Fetch response shows a partition ending below offsets the consumer had already received, or a
-    /// broker assigns an offset that another one has acknowledged. It also fires when a follower that may have been in
+    /// broker assigns an offset that was already acknowledged for another record. It also fires when a follower that may have been in
     /// sync is told to truncate after an unclean election. The topic may also have been re-created outside the capture.
     problem LOG_TRUNCATED = "log_truncated", "Partition has lost records at the end of its log";
     /// Fires when the capture shows an unclean leader election for a partition, and under that leader the log ends
@@ -64,60 +65,93 @@ pub(in crate::checks) fn on_message(response: &Context, out: &mut Recorder) {
 }
 
 /// Adds the partitions that have lost records at the end of their log.
-pub(super) fn at_end(state: &State, out: &mut Finalizer) {
-    for (target, truncation) in state.partitions.truncations.iter() {
-        // Partitions in two clusters have offsets of their own.
-        let client = state.clients.get(truncation.client);
-        if truncation.logs == Logs::Two || client.is_some_and(|client| client.other_cluster.is_some()) {
-            continue;
+pub(super) fn at_end(state: &State, remainders: &[TopicRemainder], out: &mut Finalizer) {
+    let mut overwritten = HashMap::<TopicPartition, u64>::default();
+    for lost in remainders {
+        if lost.imbalance == Imbalance::Lost(LossReason::Overwritten) {
+            for (target, remainder) in &lost.parts {
+                for key in [*target, TopicPartition::topic(target.topic)] {
+                    *overwritten.entry(key).or_default() += remainder.records;
+                }
+            }
         }
-        let lifetimes = &state.partitions.lifetimes;
-        if lifetimes.has_new_id(target.topic, truncation.reached_in.time, truncation.response.time) {
-            continue;
+    }
+    for (target, truncations) in state.ledger.truncations.iter() {
+        let with_proof = |proof| {
+            let has_proof = move |truncation: &&Truncation| state.proof_of(target, truncation) == proof;
+            truncations.iter().filter(has_proof)
+        };
+        let mut proven = with_proof(TruncationProof::Proven).peekable();
+        if proven.peek().is_none()
+            && let Some(unsure) = with_proof(TruncationProof::Unsure).next()
+        {
+            out.failure(Component::Partition(target), maybe_lost(target, unsure));
         }
-        let election = state
-            .partitions
-            .replicas
-            .unclean_election_before(target, truncation.response.frame);
-        let is_one_log = truncation
-            .servers
-            .is_none_or(|servers| are_in_one_cluster(servers, state));
-        let mut failure = lost(target, truncation.from, truncation.to, truncation.response)
-            .shown_by(truncation.reached_in, "The log still has the records")
-            .of_client(truncation.client);
-        if let Some(election) = election {
-            failure = failure.since(election.at);
-        } else if !is_one_log {
-            let text = say!(
-                "Partition {target} had reached offset {from} on one broker, and then ended at {to} on another",
-                target,
-                from = measured(truncation.from),
-                to = measured(truncation.to)
-            );
-            let remedy = "The capture does not show that both are in the same cluster. If they are, records were \
-                lost: check that unclean.leader.election.enable is false, and check min.insync.replicas and acks";
-            failure = failure.saying(text, remedy).given(Circumstance::PartialView);
-        } else if let (Some(servers), true) = (truncation.servers, truncation.is_of_appends) {
-            let (text, remedy) = describe_reuse(target, truncation, servers);
-            // The words name the producer whose record may be lost, which need not have got the first response.
-            let producer = truncation.acks_1_client.unwrap_or(truncation.client);
-            failure = failure.saying(text, remedy).of_client(producer);
+        let records =
+            [target, TopicPartition::topic(target.topic)].map(|key| overwritten.get(&key).copied().unwrap_or(0));
+        for truncation in proven {
+            record_loss(target, truncation, records, state, out);
         }
-        out.failure(Component::Partition(target), failure)
-            .because(election.map(|election| unclean_election(election.leader, target, truncation.to, true)));
     }
 }
 
-/// The text and the remedy for offsets that two brokers have assigned. If both act as the leader, the capture may not show
+/// Records a proven truncation. `records` are the numbers of acknowledged records that the partition and its topic have lost.
+fn record_loss(target: TopicPartition, truncation: &Truncation, records: [u64; 2], state: &State, out: &mut Finalizer) {
+    let replicas = &state.partitions.replicas;
+    let election = replicas.unclean_election_before(target, truncation.response.frame);
+    let mut failure = shown_loss(target, truncation).remainder();
+    if let (Some(servers), true, None) = (truncation.servers, truncation.is_of_appends, election) {
+        let (text, remedy) = describe_reuse(target, truncation, servers, records);
+        // The words name the producer whose record may be lost, which need not have got the first response.
+        let producer = truncation.acks_1_client.unwrap_or(truncation.client);
+        failure = failure.saying(text, remedy).of_client(producer);
+    } else if records[0] > 0 {
+        let text = say!(
+            "{loss}. That includes {records} from the capture",
+            loss = describe_loss(target, truncation.from, truncation.to),
+            records = count_lost(records)
+        );
+        failure = failure.saying(text, CHECK_DURABILITY);
+    }
+    if let Some(election) = election {
+        failure = failure.since(election.at);
+    }
+    out.failure(Component::Partition(target), failure)
+        .because(election.map(|election| unclean_election(election.leader, target, truncation.to, true)));
+}
+
+/// The failure for offsets of two servers that may be in different clusters.
+fn maybe_lost(target: TopicPartition, truncation: &Truncation) -> Failure {
+    let text = say!(
+        "Partition {target} had reached offset {from} on one broker, and then ended at {to} on another",
+        target,
+        from = measured(truncation.from),
+        to = measured(truncation.to)
+    );
+    let remedy = "The capture does not show that both are in the same cluster. If they are, records were lost: check that \
+        unclean.leader.election.enable is false, and check min.insync.replicas and acks";
+    let failure = shown_loss(target, truncation).saying(text, remedy);
+    failure.given(Circumstance::PartialView)
+}
+
+fn shown_loss(target: TopicPartition, truncation: &Truncation) -> Failure {
+    lost(target, truncation.from, truncation.to, truncation.response)
+        .shown_by(truncation.reached_in, "The log still has the records")
+        .of_client(truncation.client)
+}
+
+/// The text and the remedy for offsets that were assigned twice. If two brokers act as the leader, the capture may not show
 /// whose records are lost. Without topic ids, a topic that was created again elsewhere looks just like a stale leader.
 fn describe_reuse(
     target: TopicPartition,
     truncation: &Truncation,
     [first, second]: [Endpoint; 2],
+    records: [u64; 2],
 ) -> (Sentence, &'static str) {
     let text = say!(
-        "Partition {target} has likely lost at least one acknowledged record: {first} had acknowledged offset {from}, and then {second} assigned offset {to}{acks}",
+        "Partition {target} has likely lost at least {records}: {first} had acknowledged offset {from}, and then {second} assigned offset {to}{acks}",
         target,
+        records = count_lost(records),
         first,
         from = measured(truncation.from - 1),
         second,
@@ -134,15 +168,24 @@ fn describe_reuse(
     (text, remedy)
 }
 
-fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
-    let text = say!(
+/// The numbers of acknowledged records that a partition and its topic have lost, in words.
+fn count_lost([own, of_topic]: [u64; 2]) -> Sentence {
+    let records = counted(own.max(1), "acknowledged record");
+    let of_topic = (of_topic > own).then(|| say!(" ({all} in its topic)", all = measured(of_topic)));
+    say!("{records}{of_topic}", records, of_topic).example()
+}
+
+fn describe_loss(target: TopicPartition, from: i64, to: i64) -> Sentence {
+    say!(
         "Partition {target} has lost records: it had reached offset {from}, and then {went_back} at {to}",
         target,
         from = measured(from),
         went_back = if to == 0 { "began again" } else { "ended" },
         to = measured(to)
-    );
+    )
+}
 
+fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
     let reason = say!(
         "The log of {target} goes back from offset {from} to {to}",
         target,
@@ -151,7 +194,7 @@ fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
     );
     Failure::new(&LOG_TRUNCATED, at)
         .shown_by(at, reason)
-        .saying(text, CHECK_DURABILITY)
+        .saying(describe_loss(target, from, to), CHECK_DURABILITY)
         .lasting(Persistence::Damage)
 }
 
@@ -169,17 +212,4 @@ fn unclean_election(leader: i32, target: TopicPartition, to: i64, is_proven: boo
         .says(if is_proven { text } else { text.likely() }, remedy)
         .of(Component::Partition(target))
         .about(target)
-}
-
-/// Whether Metadata responses show that two servers are brokers of one cluster.
-fn are_in_one_cluster(servers: [Endpoint; 2], state: &State) -> bool {
-    if let [Some(one), Some(other)] = servers.map(|server| state.endpoints.cluster_of_server(server)) {
-        return one == other;
-    }
-    let is_advertised = |server: &Endpoint| state.advertiser_of(*server).is_some();
-    let clusters: HashSet<Name> = servers
-        .iter()
-        .flat_map(|server| state.endpoints.possible_clusters(*server))
-        .collect();
-    clusters.len() <= 1 && servers.iter().all(is_advertised)
 }

@@ -32,7 +32,7 @@ rules! {
     /// Fires when a response has a retriable error code, for the whole request or for one topic, partition or group.
     /// Redirects to another broker only count if the client keeps getting them. Brief errors are normal during leader
     /// changes, coordinator moves and topic creation. Records that get such an error and are not sent again stay a
-    /// warning, if the producer's library keeps their timestamps for a retry.
+    /// problem. The application may have handled that failure.
     problem REQUESTS_RETRIED = "requests_retried", "Requests fail with a retriable error";
 }
 

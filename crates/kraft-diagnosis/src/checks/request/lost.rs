@@ -1,118 +1,90 @@
 //! Rejected records stay lost, however many others the broker accepts. Only a resend of the same records undoes that.
 //!
-//! A successful response ends the episode of an error. So at the end of the capture, the errors whose records were not
-//! sent again get an episode that nothing ends.
+//! A successful response ends the episode of an error. So at the end of the capture, the errors whose records are lost in
+//! the ledger get an episode that nothing ends.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use kraft_protocol::schema::error_codes::ClientReaction;
 use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
-use kraft_protocol::util::Name;
-use kraft_state::facts::{ClientKey, Library, TopicPartition};
-use kraft_state::{LostRecords, State};
+use kraft_protocol::util::PduRef;
+use kraft_state::facts::TopicPartition;
+use kraft_state::{Imbalance, LossReason, Occurrences};
 
 use super::errors::{REQUESTS_REJECTED, REQUESTS_RETRIED};
 use super::irreversible::FENCED;
-use crate::checks::words::{counted, topic};
+use crate::checks::remainders::{MAX_ADDED, TopicRemainder};
+use crate::checks::words::topic;
 use crate::{
-    Argument, Certainty, Circumstance, Component, Detail, Failure, FailureSink, Finalizer, LoggedFinding, Persistence,
+    Argument, Certainty, Component, Detail, Failure, FailureSink, Finalizer, Finding, LoggedFinding, Persistence, Rule,
     RuleRole, Sentence, say,
 };
 
-/// The maximum number of episodes that are added without replacing one. A report has no room for more entries.
-const MAX_ADDED: usize = 1000;
-
 /// The records of one producer for one topic that were rejected with one error.
-struct Loss {
-    client: ClientKey,
-    topic: Name,
+struct Loss<'a> {
+    remainder: &'a TopicRemainder<'a>,
     error: i64,
-    /// The batches of each SASL user, in capture order. Programs that share a client id may have different users.
-    batches: BTreeMap<Option<Name>, Vec<LostRecords>>,
-    /// The partitions that they were for.
-    partitions: Vec<TopicPartition>,
 }
 
 /// Adds the records that were rejected for good. This must be the last check: no later success or restart excuses them.
-pub(in crate::checks) fn at_end(state: &State, out: &mut Finalizer) {
+pub(in crate::checks) fn at_end(remainders: &[TopicRemainder], out: &mut Finalizer) {
     let limit = out.engine().episode_count() + MAX_ADDED;
-    let mut losses = losses(state);
-    losses.sort_by_key(|loss| !is_final(loss.error));
-    for (index, loss) in losses.iter().enumerate() {
+    let mut losses = Vec::from_iter(remainders.iter().filter_map(Loss::of));
+    losses.sort_by_key(|loss| !loss.is_final());
+    // The users of one client id share the episodes of an error.
+    let key = |loss: &Loss| (loss.remainder.client, loss.remainder.topic, loss.error);
+    for (index, of_users) in losses.chunk_by(|one, next| key(one) == key(next)).enumerate() {
         // An episode that is still open is a problem as it is, and a second one would double its memory.
-        if index >= MAX_ADDED && loss.is_still_open(out) {
+        if index >= MAX_ADDED && of_users[0].is_final() && of_users[0].is_still_open(out) {
             continue;
         }
-        let causes = loss.take_causes(out);
+        let causes = Vec::from_iter(of_users.iter().flat_map(|loss| loss.take_causes(out)));
         if out.engine().episode_count() >= limit {
             continue;
         }
-        for batches in loss.batches.values() {
-            loss.record(batches, &causes, out);
+        for loss in of_users {
+            loss.record(&causes, out);
         }
     }
 }
 
-fn is_final(error: i64) -> bool {
-    client_reaction(PRODUCE_REQUEST.key, error) == ClientReaction::Fatal
-}
+impl<'a> Loss<'a> {
+    /// Returns `None` for other remainders, and for a fenced producer, which has a problem of its own.
+    fn of(remainder: &'a TopicRemainder<'a>) -> Option<Loss<'a>> {
+        let Imbalance::Lost(LossReason::Rejected(error)) = remainder.imbalance else {
+            return None;
+        };
+        let error = i64::from(error);
+        (!FENCED.contains(&error)).then_some(Loss { remainder, error })
+    }
 
-fn losses(state: &State) -> Vec<Loss> {
-    let mut losses = BTreeMap::new();
-    for ((client, target), rejections) in state.partitions.rejections.iter() {
-        for lost in rejections.lost(state).filter(|lost| is_certain(lost, client, state)) {
-            let loss = losses.entry((client, target.topic, lost.error)).or_insert(Loss {
-                client,
-                topic: target.topic,
-                error: lost.error,
-                batches: BTreeMap::new(),
-                partitions: Vec::new(),
-            });
-            loss.batches.entry(lost.user).or_default().push(lost);
-            if loss.partitions.last() != Some(&target) {
-                loss.partitions.push(target);
-            }
+    fn is_final(&self) -> bool {
+        client_reaction(PRODUCE_REQUEST.key, self.error) == ClientReaction::Fatal
+    }
+
+    fn symptom(&self) -> &'static Rule {
+        if self.is_final() {
+            &REQUESTS_REJECTED
+        } else {
+            &REQUESTS_RETRIED
         }
     }
-    for batches in losses.values_mut().flat_map(|loss| loss.batches.values_mut()) {
-        batches.sort_by_key(|lost| lost.responses.first.pdu);
-    }
-    losses.into_values().collect()
-}
 
-/// Whether a retry would have been captured and recognized. A fenced producer has a problem of its own.
-fn is_certain(lost: &LostRecords, client: ClientKey, state: &State) -> bool {
-    if FENCED.contains(&lost.error) {
-        return false;
-    }
-    if lost.is_retry_expected && !state.would_show(client.into(), lost.responses.first.frame_ref()) {
-        return false;
-    }
-    // Other libraries give the records new timestamps for each attempt.
-    let announced = state.clients.get(client).and_then(|client| client.library);
-    let keeps_timestamps = matches!(
-        announced,
-        Some(Library::Java | Library::Librdkafka | Library::KafkaPython | Library::Aiokafka | Library::FranzGo)
-    );
-    is_final(lost.error) || keeps_timestamps
-}
-
-impl Loss {
     const fn requests(&self) -> Component {
-        Component::Client(self.client, Some(PRODUCE_REQUEST.key))
+        Component::Client(self.remainder.client, Some(PRODUCE_REQUEST.key))
     }
 
     /// The details under which the error has episodes. A denial is about the whole topic.
     fn details(&self) -> impl Iterator<Item = Detail> {
-        let targets = self.partitions.iter().copied();
-        targets.chain([TopicPartition::topic(self.topic)]).map(Detail::Target)
+        let targets = self.remainder.parts.iter().map(|(target, _)| *target);
+        let whole = TopicPartition::topic(self.remainder.topic);
+        targets.chain([whole]).map(Detail::Target)
     }
 
     fn is_same_error(&self, failure: &Failure) -> bool {
-        *failure.symptom == REQUESTS_REJECTED
+        failure.symptom == self.symptom()
             && failure.attributes.error == Some(self.error)
             && failure.persistence() != Persistence::Damage
     }
@@ -124,92 +96,107 @@ impl Loss {
         open.any(|episode| self.is_same_error(&episode.failure))
     }
 
-    /// Removes the episodes of the error, whose place this loss takes, and returns their causes.
+    /// Returns the causes in the episodes of the error. A loss takes the place of those of a final error. Those of a retriable
+    /// one stay, because they also have the attempts that were repeated.
     fn take_causes(&self, out: &mut Finalizer) -> Vec<Arc<LoggedFinding>> {
         let mut causes = Vec::new();
         for detail in self.details() {
-            let episodes = out.take(self.requests(), detail, |failure| self.is_same_error(failure));
+            let is_same_error = |failure: &Failure| self.is_same_error(failure);
+            let episodes = if self.is_final() {
+                out.take(self.requests(), detail, is_same_error)
+            } else {
+                out.find(self.requests(), detail, |failure| failure.symptom == self.symptom())
+            };
             let ids = episodes.iter().flat_map(|episode| &episode.causes);
             causes.extend(ids.filter_map(|id| out.engine().log.get(*id)).cloned());
         }
         causes
     }
 
-    /// Records the `batches` of one user, each as a failure, so that the episode has their frames and periods.
-    fn record(&self, batches: &[LostRecords], causes: &[Arc<LoggedFinding>], out: &mut Finalizer) {
-        let Some((last, earlier)) = batches.split_last() else {
+    /// Records each response as a failure, so that the episode has their frames and periods.
+    fn record(&self, causes: &[Arc<LoggedFinding>], out: &mut Finalizer) {
+        let responses = self.remainder.messages();
+        let Some((last, earlier)) = responses.split_last() else {
             return;
         };
-        let records = batches.iter().map(|lost| lost.records).sum();
-        let text = self.describe(records, None);
-        let best = best_cause(causes, last);
-        let failure_of = |lost| {
-            let mut failure = self.failure(lost, text.clone());
-            failure.earlier_cause = best.map(|cause| cause.id);
+        let mut best = self.best_cause(causes);
+        // The words for a retriable error have no advice for a loss.
+        let only_error = best.take_if(|cause| !self.is_final() && cause.finding.certainty() == Certainty::Symptom);
+        let text = self.describe(only_error.and_then(|cause| cause.finding.text.value("why")));
+        let failure_of = |responses: &Occurrences<PduRef>| {
+            let mut failure = self.failure(*responses, text.clone());
+            failure.earlier_cause = best.filter(|_| self.is_final()).map(|cause| cause.id);
             failure
         };
-        for lost in earlier {
-            out.failure(self.requests(), failure_of(lost));
+        for responses in earlier {
+            out.failure(self.requests(), failure_of(responses));
         }
         let mut open = out.failure(self.requests(), failure_of(last));
 
         let violations = causes.iter().filter(|cause| cause.finding.rule.violation.is_some());
         open.explained_by(violations.map(|violation| violation.id));
-        let Some(mut cause) = best.map(|cause| cause.finding.clone()) else {
-            return;
-        };
-        // A finding that names no cause replaces the text of its symptom, so it needs the number of records, too.
-        if cause.certainty() == Certainty::Symptom {
-            cause.text = self.describe(records, cause.text.value("why")).symptom();
-        }
-        open.because(cause);
+        open.because(best.map(|cause| self.adopt(cause.finding.clone())));
     }
 
-    fn failure(&self, lost: &LostRecords, text: Sentence) -> Failure {
-        let failure = if is_final(self.error) {
-            let remedy = "Check the producer's log for what has become of them";
-            Failure::repeated(&REQUESTS_REJECTED, lost.responses).saying(text, remedy)
+    /// Makes a cause of the error one of the loss.
+    fn adopt(&self, mut cause: Finding) -> Finding {
+        if cause.certainty() == Certainty::Symptom {
+            // Such a finding replaces the text of its symptom, so it needs the number of records, too.
+            cause.text = self.describe(cause.text.value("why")).symptom();
+        } else if !self.is_final() {
+            // With the same wording, the loss would join the entry of the errors, whose text has no count.
+            cause.text = cause.text.set_apart();
+        }
+        cause
+    }
+
+    fn failure(&self, responses: Occurrences<PduRef>, text: Sentence) -> Failure {
+        let remedy = if self.is_final() {
+            "Check the producer's log for what has become of them. kraftshark records --outcome lost prints them"
         } else {
-            let remedy = "Later records were accepted. Check the producer's log, and whether it has run out of retries or \
-                reached its delivery timeout";
-            // An application may turn retries off, and send the records again itself.
-            let failure = Failure::repeated(&REQUESTS_RETRIED, lost.responses).saying(text, remedy);
-            failure.given(Circumstance::MayBeIntended)
+            "Check the producer's log, and whether it has run out of retries or reached its delivery timeout. \
+             kraftshark records --outcome lost prints the records"
         };
-        let mut failure = failure
-            .of(Detail::Target(TopicPartition::topic(self.topic)))
-            .separate_for(("lost", self.error, lost.user))
-            .lasting(Persistence::Damage);
+        let mut failure = Failure::repeated(self.symptom(), responses)
+            .saying(text, remedy)
+            .of(Detail::Target(TopicPartition::topic(self.remainder.topic)))
+            .separate_for(("lost", self.error, self.remainder.user))
+            .lasting(Persistence::Damage)
+            .remainder();
         failure.attributes.error = Some(self.error);
         failure
     }
 
     /// `why` is the broker's message, or the meaning of the error.
-    fn describe(&self, records: u64, why: Option<&Argument>) -> Sentence {
+    fn describe(&self, why: Option<&Argument>) -> Sentence {
         say!(
-            "The broker rejected {records} from {client} for {topic} with {error}, and the capture shows no retry{why}",
-            records = counted(records, "record").example(),
-            client = self.client,
-            topic = topic(Some(self.topic)),
+            "The broker rejected {records} from {client} for {topic} with {error}, and the capture shows no retry{why}. \
+             The loss is in {partitions}. The producer was told, so the application may have handled it",
+            records = self.remainder.records(),
+            client = self.remainder.client,
+            topic = topic(Some(self.remainder.topic)),
             error = Argument::Error(self.error),
-            why = why.map(|why| say!(". The reason: {why}", why = why.clone()))
+            why = why.map(|why| say!(". The reason: {why}", why = why.clone())),
+            partitions = self.remainder.partitions()
         )
     }
-}
 
-/// The latest of the most certain causes that fit some lost records.
-fn best_cause<'a>(causes: &'a [Arc<LoggedFinding>], lost: &LostRecords) -> Option<&'a Arc<LoggedFinding>> {
-    let fits = |cause: &&Arc<LoggedFinding>| {
-        let is_of_user = cause.finding.text.user().is_none_or(|user| Some(user) == lost.user);
-        cause.finding.rule.role == RuleRole::Cause && cause.origin.attributes.error == Some(lost.error) && is_of_user
-    };
-    let rank = |cause: &&Arc<LoggedFinding>| {
-        let finding = &cause.finding;
-        (
-            Reverse(finding.certainty()),
-            finding.rule.info.severity,
-            cause.occurrences.last.frame,
-        )
-    };
-    causes.iter().filter(fits).max_by_key(rank)
+    /// The latest of the most certain causes that fit the loss.
+    fn best_cause<'c>(&self, causes: &'c [Arc<LoggedFinding>]) -> Option<&'c Arc<LoggedFinding>> {
+        let fits = |cause: &&Arc<LoggedFinding>| {
+            let user = cause.finding.text.user();
+            cause.finding.rule.role == RuleRole::Cause
+                && cause.origin.attributes.error == Some(self.error)
+                && user.is_none_or(|user| Some(user) == self.remainder.user)
+        };
+        let rank = |cause: &&Arc<LoggedFinding>| {
+            let finding = &cause.finding;
+            (
+                Reverse(finding.certainty()),
+                finding.rule.info.severity,
+                cause.occurrences.last.frame,
+            )
+        };
+        causes.iter().filter(fits).max_by_key(rank)
+    }
 }

@@ -146,7 +146,7 @@ fn all_slow_servers_are_named() {
 #[test]
 fn an_outage_and_the_loss_that_it_has_caused_have_their_own_times() {
     expect![[r#"
-        Problem 1, last seen: Partition fraud.changes-1 has likely lost at least one acknowledged record: broker 2 on 10.83.0.2:9092 had acknowledged offset 111, and then broker 3 on 10.83.0.3:9092 assigned offset 109. Client fraud-changes-api used acks=1.
+        Problem 1, last seen: Partition fraud.changes-1 has likely lost at least 6 acknowledged records: broker 2 on 10.83.0.2:9092 had acknowledged offset 114, and then broker 3 on 10.83.0.3:9092 assigned offset 109. Client fraud-changes-api used acks=1.
           When     22:40:49
           Fix      Unless the topic was deleted and created again, use acks=all. With acks=1, even a clean leader change can lose the latest records.
           Packets  frame.number in {237, 259, 296, 300}  (rule log_truncated)
@@ -476,7 +476,7 @@ fn a_failure_that_goes_on_does_not_join_a_resolved_one() {
 fn a_producer_is_only_seen_working_if_its_last_request_has_succeeded() {
     let seen = |errors: &[i16]| {
         let text = report_of_results(&[("shop", &[0]), ("till", errors)]).to_string();
-        text.lines().nth(2).map(str::to_owned)
+        text.lines().nth(3).map(str::to_owned)
     };
     assert_eq!(
         seen(&[NOT_ENOUGH_REPLICAS, 0]).as_deref(),
@@ -499,6 +499,7 @@ fn unanswered_requests_are_a_note_unless_the_producer_goes_on() {
     expect![[r#"
         No problems detected. The capture covers only 57 s.
         Kafka, 2027-01-04 12:40:38 to 12:41:35 UTC: 1 client, 161 records produced, 0 consumed
+        166 records sent: 161 acknowledged, 5 with an unknown outcome.
         No producer, consumer, broker or quorum was last seen working, so their health is unknown.
 
         Note 1, last seen: Client sarama had unanswered Produce requests when its connection to 10.82.0.11:9092 ended, and the capture has no Produce request from it since then.

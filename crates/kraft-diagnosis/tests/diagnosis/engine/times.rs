@@ -41,6 +41,8 @@ fn a_hang_that_is_over_is_not_ongoing_and_hides_no_later_outage() {
     expect![[r#"
         ongoing, 22:41:11 to 22:41:34: 10.83.0.2:9092 refuses connections from clients, so they cannot reach broker 2
         last seen, 22:40:39 to 22:40:49: Broker 2 on 10.83.0.2:9092 did not respond to one ApiVersions request in time, although TCP acknowledged it
+        last seen, 22:40:49 to 22:40:49: The broker rejected 3 records from fraud-changes-api for topic fraud.changes with NOT_LEADER_OR_FOLLOWER (6), and the capture shows no retry. The reason: the broker is not its leader. The loss is in fraud.changes-1. The producer was told, so the application may have handled it
+        last seen, 22:40:52 to 22:40:52: Partition reviews.metrics-2 has lost records: it had reached offset 58, and then ended at 57. That includes 1 acknowledged record from the capture
     "#]].assert_eq(&summary("hang-is-over"));
 }
 
@@ -81,7 +83,8 @@ fn a_single_error_is_not_ongoing() {
 #[test]
 fn a_missing_topic_is_one_entry_from_its_first_error() {
     expect![[r#"
-        ended, 05:38:50 to 05:38:51, 05:39:20 to 05:39:32: Topic ads.commands does not exist, but ads-commands-api requests it
+        last seen, 05:38:50 to 05:38:50: The broker rejected 3 records from ads-commands-api for topic ads.commands with UNKNOWN_TOPIC_OR_PARTITION (3), and the capture shows no retry. The reason: the broker does not know this topic or partition. The loss is in ads.commands-2. The producer was told, so the application may have handled it
+        ended, 05:39:20 to 05:39:32: Topic ads.commands does not exist, but ads-commands-api requests it
     "#]].assert_eq(&summary("topic-is-missing"));
 }
 
@@ -110,9 +113,10 @@ fn a_throttle_is_neither_slowness_nor_a_hang() {
 #[test]
 fn the_requests_of_all_apis_make_one_hang() {
     expect![[r#"
+        last seen, 22:40:49 to 22:40:49: The broker rejected 3 records from fraud-changes-api for topic fraud.changes with NOT_LEADER_OR_FOLLOWER (6), and the capture shows no retry. The reason: the broker is not its leader. The loss is in fraud.changes-1. The producer was told, so the application may have handled it
         last seen, 22:40:08 to 22:40:49: Broker 2 on 10.83.0.2:9092 does not respond to requests in time, although TCP acknowledges them
     "#]].assert_eq(&summary("everything-hangs"));
-    assert_eq!(only_alarm(&report_of("operations/everything-hangs")).count, Some(11));
+    assert_eq!(report_of("operations/everything-hangs").warnings[0].count, Some(11));
 }
 
 #[test]

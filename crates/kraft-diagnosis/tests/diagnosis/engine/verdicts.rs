@@ -131,7 +131,7 @@ fn a_failure_ends_if_nobody_needs_to_repeat_it() {
 fn a_broker_that_has_served_clients_has_not_failed_to_start() {
     expect![[r#"
         brief-runs: Problems
-          lost_in_unclean_election, last seen: Partition topic165286175536393994-0 has lost records: it had reached offset 2, and then ended at 1
+          lost_in_unclean_election, last seen: Partition topic165286175536393994-0 has lost records: it had reached offset 2, and then ended at 1. That includes 1 acknowledged record from the capture
           unclean_election, last seen: Broker 1 became the leader of topic165286175536393994-0 in an unclean election, so any acknowledged records that it lacks are lost
     "#]].assert_eq(&summary(&["brief-runs"]));
 }
@@ -164,17 +164,17 @@ fn a_slow_period_has_its_own_numbers() {
 fn an_offset_that_two_brokers_assign_is_a_loss() {
     expect![[r#"
         two-leaders-acknowledge: Problems
-          log_truncated, last seen: Partition cart.updated-0 has likely lost at least one acknowledged record: broker 2 on 10.83.0.2:9092 had acknowledged offset 212, and then broker 3 on 10.83.0.3:9092 assigned offset 205. Client cart-updated-api used acks=1
+          log_truncated, last seen: Partition cart.updated-0 has likely lost at least 9 acknowledged records: broker 2 on 10.83.0.2:9092 had acknowledged offset 213, and then broker 3 on 10.83.0.3:9092 assigned offset 205. Client cart-updated-api used acks=1
           retriable_error, ongoing: Client media-updated-api (user app) got REQUEST_TIMED_OUT (retriable) 3 times when it tried to produce to partition media.updated-0: the request timed out on broker 2 on 10.83.0.2:9092
           slow_responses, ongoing: Requests to broker 2 on 10.83.0.2:9092 are slow: responses take up to 21.1 s (Produce from media-updated-api)
         offsets-busy-split: Problems
-          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: broker 1 on 10.0.0.2:9092 had acknowledged offset 119, and then broker 2 on 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
+          log_truncated, last seen: Partition orders-0 has likely lost at least 11 acknowledged records: broker 1 on 10.0.0.2:9092 had acknowledged offset 120, and then broker 2 on 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
         offsets-failover: Problems
-          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: broker 1 on 10.0.0.2:9092 had acknowledged offset 119, and then broker 2 on 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
+          log_truncated, last seen: Partition orders-0 has likely lost at least 10 acknowledged records: broker 1 on 10.0.0.2:9092 had acknowledged offset 119, and then broker 2 on 10.0.0.3:9092 assigned offset 110. Client shop used acks=1
         offsets-far-back: Problems
-          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: broker 1 on 10.0.0.2:9092 had acknowledged offset 100, and then broker 2 on 10.0.0.3:9092 assigned offset 30. Client shop used acks=1
+          log_truncated, last seen: Partition orders-0 has likely lost at least 1 acknowledged record: broker 1 on 10.0.0.2:9092 had acknowledged offset 100, and then broker 2 on 10.0.0.3:9092 assigned offset 30. Client shop used acks=1
         offsets-stale-leader-second: Problems
-          log_truncated, last seen: Partition orders-0 has likely lost at least one acknowledged record: broker 1 on 10.0.0.2:9092 had acknowledged offset 105, and then broker 2 on 10.0.0.3:9092 assigned offset 105. Client billing used acks=1
+          log_truncated, last seen: Partition orders-0 has likely lost at least 1 acknowledged record: broker 1 on 10.0.0.2:9092 had acknowledged offset 105, and then broker 2 on 10.0.0.3:9092 assigned offset 105. Client billing used acks=1
     "#]].assert_eq(&summary(&[
         "two-leaders-acknowledge",
         "offsets-busy-split",
@@ -188,9 +188,9 @@ fn an_offset_that_two_brokers_assign_is_a_loss() {
 fn a_retry_after_an_error_that_follows_the_append_may_duplicate_records() {
     expect![[r#"
         duplicate-after-7: Warnings
-          retry_without_idempotence, last seen: Client shop sent 1 record to orders-0 again although the first attempt may have been appended, so they may be written twice
+          retry_without_idempotence, last seen: Client shop sent 1 record to orders-0 (among offsets 10 to 11) again, so it is written twice
         duplicate-after-20: Warnings
-          retry_without_idempotence, last seen: Client shop sent 1 record to orders-0 again although the first attempt may have been appended, so they may be written twice
+          retry_without_idempotence, last seen: Client shop sent 1 record to orders-0 (among offsets 10 to 11) again, so it is written twice
         duplicate-control: Ok
     "#]].assert_eq(&summary(&[
         "duplicate-after-7",

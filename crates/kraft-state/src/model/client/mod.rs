@@ -32,6 +32,8 @@ pub struct Client {
     pub topic: Option<Name>,
     /// The last group whose coordinator or offsets the client has requested.
     pub coordinator_group: Option<Name>,
+    /// Whether it has requested those of another group before.
+    pub(crate) has_sought_several_groups: bool,
     /// The latest run of Metadata requests without long pauses.
     pub bootstrap: Option<BootstrapAttempts>,
     /// The latest run of Metadata requests for a topic during which the client has done nothing else.

@@ -129,12 +129,11 @@ impl AdvertisedListeners {
         }
     }
 
-    /// Whether Metadata responses have listed both addresses, but neither together nor beside the same broker.
-    pub(crate) fn are_listed_apart(&self, one: Endpoint, other: Endpoint) -> bool {
-        match (self.listings.get(&one), self.listings.get(&other)) {
-            (Some(one), Some(other)) => !one.iter().any(|listing| other.contains(listing)),
-            _ => false,
-        }
+    /// Whether Metadata responses have listed two addresses together, or beside the same broker. Returns `None` unless they have
+    /// listed both.
+    pub(crate) fn are_listed_together(&self, one: Endpoint, other: Endpoint) -> Option<bool> {
+        let other = self.listings.get(&other)?;
+        Some(self.listings.get(&one)?.iter().any(|listing| other.contains(listing)))
     }
 
     /// Finds the broker that advertises, or may advertise, the address of `server`. Returns `None` if no broker can.

@@ -3,6 +3,7 @@
 use kraft_protocol::util::{ConnectionId, Endpoint, PduId, PduRef, TimeDelta, Timestamp};
 
 use crate::facts::{ClientKey, PartitionKey};
+use crate::model::ledger::groups::GroupLedger;
 use crate::model::occurrences::{ClientOccurrences, Occurrences, RepeatedOffset, UsualDelay};
 use crate::model::partition::lag_trend::{LagSample, LagTrend};
 use crate::model::partition::log_end::LogEnd;
@@ -107,6 +108,8 @@ pub(crate) fn consumer_lag(log_end: i64, committed: Option<i64>) -> Option<i64> 
 /// The progress of a group in one partition.
 #[derive(Clone, Debug, Default)]
 pub struct GroupProgress {
+    /// The records that the group has got and skipped; `None` until it fetches the partition, and unless there is a report.
+    pub ledger: Option<Box<GroupLedger>>,
     /// The lag behind the fetch position. It is boxed, because a partition that is only monitored has none.
     fetch_trend: Option<Box<LagTrend>>,
     /// The response that has given `fetch_trend` its last sample.
@@ -238,6 +241,10 @@ impl GroupProgress {
         if fetched_at(&other) > fetched_at(self) {
             self.fetch_trend = other.fetch_trend;
             self.last_fetch = other.last_fetch;
+            std::mem::swap(&mut self.ledger, &mut other.ledger);
+        }
+        if let Some(earlier) = other.ledger {
+            self.ledger.get_or_insert_default().merge(*earlier);
         }
     }
 

@@ -16,17 +16,53 @@ pub struct PendingResume {
     pub group: Name,
     /// The committed offset; `None` if the group has none.
     pub committed: Option<i64>,
-    /// Whether the consumer has since asked for the latest offset with ListOffsets.
-    pub(crate) has_sought_end: bool,
+    /// The offset from which a start is at the end: none until the consumer asks ListOffsets for the latest one, then any, and
+    /// then that in the first response. An enum would take 8 more bytes in each consumed partition.
+    end: i64,
     /// The OffsetFetch response.
     pub(crate) response: PduId,
+    /// The time of that response.
+    pub(crate) time: Timestamp,
 }
 
 impl PendingResume {
+    const END_NOT_SOUGHT: i64 = i64::MAX;
+    const END_SOUGHT: i64 = i64::MIN;
+
+    /// The state after an OffsetFetch `response`.
+    pub(crate) const fn new(group: Name, committed: Option<i64>, response: PduRef) -> PendingResume {
+        PendingResume {
+            group,
+            committed,
+            end: PendingResume::END_NOT_SOUGHT,
+            response: response.pdu,
+            time: response.time,
+        }
+    }
+
+    /// Applies a ListOffsets request for the latest offset.
+    pub(crate) const fn on_end_sought(&mut self) {
+        if self.end == PendingResume::END_NOT_SOUGHT {
+            self.end = PendingResume::END_SOUGHT;
+        }
+    }
+
+    /// Applies the high watermark in a ListOffsets response.
+    pub(crate) const fn on_end_listed(&mut self, offset: i64) {
+        if self.end == PendingResume::END_SOUGHT {
+            self.end = offset;
+        }
+    }
+
+    /// Whether the first fetch is at the end of the partition. Some libraries ask for both ends, wherever they start.
+    pub(crate) const fn starts_at_end(&self, fetched: &FetchedPartition) -> bool {
+        fetched.fetch_offset >= self.end
+    }
+
     /// The number of offsets before the first fetch of a group without an offset, if it has started at the end.
     pub fn skipped_by(&self, fetched: &FetchedPartition) -> Option<u64> {
         let log_start = fetched.log_start_offset?;
-        let skips = self.committed.is_none() && self.has_sought_end && log_start < fetched.fetch_offset;
+        let skips = self.committed.is_none() && self.starts_at_end(fetched) && log_start < fetched.fetch_offset;
         skips.then(|| fetched.fetch_offset.abs_diff(log_start))
     }
 }
@@ -160,7 +196,7 @@ impl ConsumedPartition {
         let resuming = self.resuming.take();
         if let Some(resuming) = resuming {
             self.group = Some(resuming.group);
-            let has_no_offset = resuming.committed.is_none() && !resuming.has_sought_end;
+            let has_no_offset = resuming.committed.is_none() && !resuming.starts_at_end(fetched);
             if is_first && has_no_offset && fetched.log_start_offset == Some(fetch_offset) {
                 self.reset_to_earliest = Some((fetch_offset, response));
             }

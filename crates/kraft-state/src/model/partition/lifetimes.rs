@@ -23,6 +23,8 @@ pub struct TopicLifetimes {
 #[derive(Clone, Copy, Debug)]
 struct TopicId {
     id: [u8; 16],
+    /// The time at which this id was first seen.
+    first_seen: Timestamp,
     last_seen: Timestamp,
     change: Option<IdChange>,
 }
@@ -51,6 +53,7 @@ impl TopicLifetimes {
     pub(crate) fn record_id(&mut self, topic: Name, id: [u8; 16], now: Timestamp) -> bool {
         let known = self.ids.get_or_insert_with(topic, || TopicId {
             id,
+            first_seen: now,
             last_seen: now,
             change: None,
         });
@@ -63,9 +66,16 @@ impl TopicLifetimes {
                 new_id_first_seen: now,
             });
             known.id = id;
+            known.first_seen = now;
         }
         known.last_seen = now;
         is_new
+    }
+
+    /// The last time at which a topic is known to have had the same id as at the time `since`, which it is if none is.
+    pub(crate) fn same_id_until(&self, topic: Name, since: Timestamp) -> Timestamp {
+        let known = self.ids.get(&topic).filter(|known| known.first_seen <= since);
+        known.map_or(since, |known| known.last_seen.max(since))
     }
 
     /// Whether a topic has got a new id, and that may have happened between two times. Each broker learns of it by

@@ -1,6 +1,5 @@
 //! The state of topics and partitions, and of each consumer and producer in them.
 
-pub(crate) mod acknowledged;
 pub(crate) mod appends;
 pub(crate) mod consumed;
 pub(crate) mod lag_trend;
@@ -10,15 +9,12 @@ pub(crate) mod log_end;
 pub(crate) mod produced;
 pub(crate) mod producer_account;
 pub(crate) mod reader_account;
-pub(crate) mod rejections;
 pub(crate) mod replicas;
 pub(crate) mod topic;
 mod transactions;
-pub(crate) mod truncation;
 
-use kraft_protocol::util::{BoundedMap, Cache, Name, Overflow, StableMap, limits};
+use kraft_protocol::util::{Cache, Name, Overflow, StableMap, limits};
 
-use self::acknowledged::AcknowledgedOffsets;
 use self::appends::Appends;
 use self::consumed::ConsumedPartition;
 use self::lags::FetchLags;
@@ -27,16 +23,12 @@ use self::log_end::LogEnds;
 use self::produced::ProducedPartition;
 use self::producer_account::ProducerAccounts;
 use self::reader_account::ReaderAccounts;
-use self::rejections::RejectionsByProducer;
 use self::replicas::ReplicaSets;
 use self::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
-use self::truncation::Truncation;
 use crate::facts::{ClientKey, TopicPartition};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
 const MAX_PAIRS: usize = limits::PARTITIONS;
-/// The maximum number of partitions whose offsets are compared across producers.
-const MAX_ACKNOWLEDGED: usize = 20_000;
 
 /// The state of all topics and partitions, and of their producers and consumers.
 #[derive(Debug, Default)]
@@ -55,16 +47,10 @@ pub struct PartitionState {
     pub reader_accounts: ReaderAccounts,
     /// The delivery counts of producers. They are only kept for a report.
     pub producer_accounts: ProducerAccounts,
-    /// The rejected batches that were not sent again. They are only kept for a report, and outlast their producer.
-    pub rejections: RejectionsByProducer,
     /// The end offsets of partitions, according to ListOffsets and Produce responses.
     pub log_ends: LogEnds,
-    /// The acknowledged offsets of each partition, from all producers. They are only kept for a report.
-    pub(crate) acknowledged: Cache<TopicPartition, AcknowledgedOffsets, MAX_ACKNOWLEDGED>,
     /// The deletions and the ids of topics.
     pub lifetimes: TopicLifetimes,
-    /// The partitions whose log was truncated.
-    pub truncations: Truncations,
     /// The replicas and the ISR of each partition.
     pub replicas: ReplicaSets,
     /// The number of partitions of each topic.
@@ -85,8 +71,6 @@ impl PartitionState {
         self.failing_topics.overflow()
             + self.consumed.overflow()
             + self.produced.overflow()
-            + self.rejections.overflow()
-            + self.truncations.overflow()
             + self.replicas.evicted()
             + self.reader_accounts.overflow()
             + self.log_ends.evicted()
@@ -100,5 +84,3 @@ impl PartitionState {
 pub(crate) type ConsumedPartitions = StableMap<(ClientKey, TopicPartition), ConsumedPartition, MAX_PAIRS>;
 /// The partitions that each client produces to.
 pub(crate) type ProducedPartitions = StableMap<(ClientKey, TopicPartition), ProducedPartition, MAX_PAIRS>;
-/// The partitions whose log was truncated.
-pub(crate) type Truncations = BoundedMap<TopicPartition, Truncation, MAX_PAIRS>;

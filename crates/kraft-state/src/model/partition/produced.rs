@@ -1,29 +1,14 @@
 //! The progress of one producer in one partition.
 
-use kraft_protocol::util::{Endpoint, Health, Name, PduId, PduRef, TimeDelta, Timestamp};
+use kraft_protocol::util::{Health, Name, PduId, PduRef, Timestamp};
 
 /// A successful append to a partition, according to a Produce response.
 #[derive(Clone, Copy, Debug)]
 pub struct LastAppend {
     /// The base offset of the appended records.
     pub offset: i64,
-    /// The broker that appended them.
-    pub(crate) server: Endpoint,
     /// The Produce response.
     pub response: PduRef,
-    /// Whether the leader has responded without waiting for its followers. `false` if that is unknown.
-    pub(crate) is_acks_1: bool,
-}
-
-impl LastAppend {
-    /// Whether `append` shows that a new leader assigns an offset for the second time.
-    pub(crate) fn is_truncated_by(&self, append: LastAppend) -> bool {
-        /// Several producers may count as one client, and their responses may overtake each other by less than this.
-        const MAX_REORDERING: TimeDelta = TimeDelta::from_secs(2);
-        (1..=self.offset).contains(&append.offset)
-            && append.server != self.server
-            && append.response.time - self.response.time >= MAX_REORDERING
-    }
 }
 
 /// The start of a producer's transaction in a partition.

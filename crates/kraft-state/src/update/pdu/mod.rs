@@ -7,6 +7,7 @@ mod idle;
 mod message;
 mod offsets;
 mod parties;
+mod records;
 mod settle;
 mod validation;
 

@@ -1,5 +1,8 @@
 //! Tests of the checks in `kraft_diagnosis::checks::delivery`.
 
+mod duplicates;
+mod groups;
+mod losses;
 mod metadata_loop;
 mod position;
 mod producer;
@@ -9,6 +12,7 @@ mod standstill;
 mod stuck;
 mod transactions;
 mod truncation;
+mod visibility;
 
 use kraft_testing::scenes::progress::records;
 
@@ -39,11 +43,15 @@ pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("old_timestamps", "captures/faults/report-timestamps-in-seconds.pcap"),
     Example::capture("partition_not_fetched", "captures/faults/symptom-partition-left-paused.pcap"),
     Example::capture("read_again", "captures/faults/symptom-never-commits.pcap"),
+    Example::capture("read_twice", "captures/faults/both-assign.pcap.zst"),
     Example::capture("reads_uncommitted", "captures/faults/symptom-reads-aborted.pcap"),
     Example::capture("records_duplicated", "captures/faults/symptom-retry-duplicates.pcap"),
     Example::capture("records_expired", "captures/faults/report-timestamps-in-seconds.pcap"),
+    Example::capture("records_lost", "captures/faults/one-sequence-number.pcap.zst"),
     Example::capture("records_missed", "captures/faults/deleted-before-start.pcap.zst"),
+    Example::capture("records_not_visible", "captures/faults/below-min-isr.pcap.zst"),
     Example::capture("records_refetched", "captures/faults/pause-refetch.pcap.zst"),
+    Example::scenario("records_unconfirmed", || losses::unanswered_before(20).scenario.analysis),
     Example::capture("redelivered", "captures/faults/symptom-spring-skips.pcap"),
     Example::capture("refetch_loop", "captures/faults/compacted-tail.pcap.zst"),
     Example::capture("retry_without_idempotence", "captures/faults/symptom-retry-duplicates.pcap"),

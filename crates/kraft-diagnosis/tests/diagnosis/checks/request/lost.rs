@@ -9,7 +9,6 @@ use kraft_testing::reports::report;
 use kraft_testing::scenario::{ConnectionHandle, HOST_1, Scenario};
 use kraft_testing::scenes::clients::{produce_request, produce_response};
 
-const NOT_LEADER: i16 = 6;
 const TOO_LARGE: i16 = 10;
 const NOT_ENOUGH_REPLICAS: i16 = 19;
 const NOT_AUTHORIZED: i16 = 29;
@@ -22,6 +21,7 @@ struct Producer {
     connection: ConnectionHandle,
     /// The timestamp from which those of its records count.
     start_ms: i64,
+    next_offset: i64,
 }
 
 impl Producer {
@@ -38,6 +38,7 @@ impl Producer {
             start_ms: scenario.time_ms(),
             scenario,
             connection,
+            next_offset: 0,
         }
     }
 
@@ -45,11 +46,12 @@ impl Producer {
         Producer::new("apache-kafka-java")
     }
 
-    /// Sends a batch whose records have these sizes, and were created in the millisecond `created`. It gets `error`.
+    /// Sends a batch whose records have these sizes, and were created in the millisecond `created`. It gets `error`. Records
+    /// have equal content if they have the same size and millisecond.
     fn send(&mut self, created: i64, sizes: &[usize], error: i16) -> &mut Producer {
         let records = (0..)
             .zip(sizes)
-            .flat_map(|(index, size)| record(index, &vec![0; *size]));
+            .flat_map(|(index, size)| record(index, format!("{created:size$}").as_bytes()));
         let batch = batch_at_time(
             self.start_ms + created,
             0,
@@ -60,7 +62,12 @@ impl Producer {
         let mut request = produce_request();
         request.topic_data[0].partition_data[0].records = Some(batch.into());
         self.scenario.request(self.connection, 9, &request);
-        self.scenario.respond(self.connection, &produce_response(error, None));
+        let mut response = produce_response(error, None);
+        if error == 0 {
+            response.responses[0].partition_responses[0].base_offset = self.next_offset;
+            self.next_offset += sizes.len() as i64;
+        }
+        self.scenario.respond(self.connection, &response);
         self
     }
 
@@ -73,7 +80,10 @@ impl Producer {
 }
 
 fn seen(records: &str, error: &str) -> String {
-    format!("The broker rejected {records} from shop for topic orders with {error}, and the capture shows no retry")
+    format!(
+        "The broker rejected {records} from shop for topic orders with {error}, and the capture shows no retry. The loss is \
+         in orders-0. The producer was told, so the application may have handled it"
+    )
 }
 
 #[test]
@@ -87,7 +97,7 @@ fn rejected_records_stay_a_problem_although_others_are_accepted() {
     assert_eq!(
         entry.text.text,
         "The broker rejected 32 records from basket for topic carts with MESSAGE_TOO_LARGE (10), and the capture shows \
-         no retry"
+         no retry. The loss is in carts-0. The producer was told, so the application may have handled it"
     );
     assert_eq!(
         (entry.count, &entry.errors[..], entry.damage),
@@ -108,7 +118,7 @@ fn another_batch_of_the_same_millisecond_is_no_resend() {
         let mut producer = Producer::java();
         producer.send(0, sizes, TOO_LARGE);
         for _ in 0..3 {
-            producer.send(0, &[10], 0);
+            producer.send(0, &[11], 0);
         }
         let records = if sizes.len() == 1 {
             "1 record".to_owned()
@@ -177,7 +187,7 @@ fn a_batch_out_of_sequence_is_only_lost_if_it_is_not_retried() {
 }
 
 #[test]
-fn a_retriable_error_without_a_retry_is_a_warning_if_the_retry_would_be_recognized() {
+fn a_retriable_error_without_a_retry_is_a_problem_with_any_library() {
     let report_after = |software, errors: &[(i64, i16)]| {
         let mut producer = Producer::new(software);
         for &(created, error) in errors {
@@ -185,21 +195,17 @@ fn a_retriable_error_without_a_retry_is_a_warning_if_the_retry_would_be_recogniz
         }
         producer.report_after_success()
     };
-    let given_up = report_after(
-        "librdkafka",
-        &[(0, NOT_ENOUGH_REPLICAS), (0, NOT_ENOUGH_REPLICAS), (1, 0)],
-    );
-    assert_eq!(given_up.verdict, Verdict::Warnings);
-    assert_eq!(
-        only_alarm(&given_up).text.text,
-        seen("1 record", "NOT_ENOUGH_REPLICAS (19)")
-    );
+    for software in ["librdkafka", "sarama", "homemade"] {
+        let given_up = report_after(software, &[(0, NOT_ENOUGH_REPLICAS), (0, NOT_ENOUGH_REPLICAS), (1, 0)]);
+        let entry = only_alarm(&given_up);
+        assert_eq!(
+            (given_up.verdict, &*entry.rule, &*entry.symptom),
+            (Verdict::Problems, "not_enough_replicas", "requests_retried")
+        );
+        assert_eq!(entry.text.text, seen("1 record", "NOT_ENOUGH_REPLICAS (19)"));
 
-    let retried = report_after("librdkafka", &[(0, NOT_ENOUGH_REPLICAS), (1, 0), (0, 0)]);
-    let with_new_timestamp = report_after("sarama", &[(0, NOT_ENOUGH_REPLICAS), (1, 0)]);
-    let at_other_leader = report_after("librdkafka", &[(0, NOT_ENOUGH_REPLICAS), (1, NOT_LEADER), (2, 0)]);
-    for report in [retried, with_new_timestamp, at_other_leader] {
-        assert_eq!(report.verdict, Verdict::Ok);
+        let retried = report_after(software, &[(0, NOT_ENOUGH_REPLICAS), (1, 0), (0, 0)]);
+        assert_eq!(retried.verdict, Verdict::Ok);
     }
 }
 

@@ -68,14 +68,15 @@ fn a_rejection_is_only_resolved_if_the_same_record_is_accepted() {
     const MESSAGE_TOO_LARGE: i16 = 10;
     const NOT_ENOUGH_REPLICAS: i16 = 19;
     // A record with the same timestamp is a retry.
-    let accepted_after = |error, newer_by_ms: i64| {
+    let accepted_after = |error, later_value| {
         let mut scenario = Scenario::new();
         let now = scenario.time_ms();
-        for (error, timestamp_ms) in [(error, now), (0, now + newer_by_ms)] {
+        for (error, timestamp_ms, value) in [(error, now, "a"), (0, now + 1, later_value)] {
             produce_records(
                 &mut scenario,
                 Produce {
                     timestamp_ms,
+                    value: Some(value),
                     error,
                     ..Produce::default()
                 },
@@ -84,12 +85,12 @@ fn a_rejection_is_only_resolved_if_the_same_record_is_accepted() {
         }
         scenario
     };
-    for (newer_by_ms, section) in [(0, Resolved), (1, Problems)] {
-        let report = report(&accepted_after(MESSAGE_TOO_LARGE, newer_by_ms));
+    for (later_value, section) in [("a", Resolved), ("b", Problems)] {
+        let report = report(&accepted_after(MESSAGE_TOO_LARGE, later_value));
         assert_eq!(listed_rules(&report), [(section, "records_rejected")]);
     }
     assert_eq!(
-        reported_rules(&accepted_after(NOT_ENOUGH_REPLICAS, 1)),
+        reported_rules(&accepted_after(NOT_ENOUGH_REPLICAS, "b")),
         NOTHING,
         "the producer may still retry"
     );
