@@ -94,6 +94,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('-t', '-t', [CompletionResultType]::ParameterName, 'Print only the records of this topic, given by name or by id; repeatable')
             [CompletionResult]::new('--topic', '--topic', [CompletionResultType]::ParameterName, 'Print only the records of this topic, given by name or by id; repeatable')
             [CompletionResult]::new('--direction', '--direction', [CompletionResultType]::ParameterName, 'Print only the records that are produced, or only those that are fetched')
+            [CompletionResult]::new('--outcome', '--outcome', [CompletionResultType]::ParameterName, 'Print only the produced records with this final outcome, each once; repeatable')
             [CompletionResult]::new('--schemas', '--schemas', [CompletionResultType]::ParameterName, 'Decode keys and values with the schemas in this file or folder')
             [CompletionResult]::new('--key-type', '--key-type', [CompletionResultType]::ParameterName, 'Decode all keys as Kafka''s serializer for this type writes them')
             [CompletionResult]::new('--value-type', '--value-type', [CompletionResultType]::ParameterName, 'Decode all values as Kafka''s serializer for this type writes them')

@@ -15,7 +15,7 @@ use kraft_export::{
 };
 use kraft_protocol::bytes::Tape;
 use kraft_report::{NotRead, ResetLoss, not_read};
-use kraft_state::State;
+use kraft_state::{OutcomeTrace, State};
 
 use super::option_arguments::OptionArguments;
 use super::sys;
@@ -36,7 +36,7 @@ pub(super) struct Exports {
     baseline: Option<BaselineBuilder>,
     /// Whether an export has `topic=NAME`.
     pub(super) selects_topic_by_name: bool,
-    /// Whether tshark makes a second pass, which knows the names of all topic ids and the outcomes of transactions.
+    /// Whether tshark makes a second pass, which knows the names of all topic ids and the outcomes of transactions and records.
     pub(super) has_second_pass: bool,
 }
 
@@ -110,6 +110,9 @@ impl Exports {
         if let Some(printer) = &mut self.records {
             if is_first_pass && self.has_second_pass {
                 printer.transactions.on_pdu(dissection, pdu, tape, analysis.state());
+            }
+            if !is_first_pass && printer.outcomes.is_none() {
+                printer.outcomes = analysis.state().final_outcomes();
             }
             printer.on_pdu(dissection, pdu, tape, analysis);
         }
@@ -187,6 +190,8 @@ pub(super) struct RecordPrinter {
     transfers: Vec<Transfer>,
     /// The transactions that the first of two passes has found.
     transactions: TransactionLog,
+    /// The final outcomes of records; `None` until the second pass.
+    outcomes: Option<OutcomeTrace>,
     /// The error that has ended the output.
     failure: Option<io::Error>,
 }
@@ -197,6 +202,7 @@ impl RecordPrinter {
             export,
             transfers: Vec::new(),
             transactions: TransactionLog::default(),
+            outcomes: None,
             failure: None,
         }
     }
@@ -220,6 +226,7 @@ impl RecordPrinter {
         for mut transfer in self.transfers.drain(..) {
             if transfer.frame == frame {
                 transfer.resolve_transaction(|write| self.transactions.outcome_of(write));
+                transfer.resolve_outcomes(|_| self.outcomes.as_ref());
                 self.export.add(transfer, analysis.state());
             }
         }

@@ -15,6 +15,7 @@ use kraft_testing::sessions::Session;
 use serde_json::json;
 
 use super::avro::json_lines;
+use crate::harness::command::without_outcomes;
 
 fn schemas(name: &str) -> PathBuf {
     let folder = empty_folder(name);
@@ -64,7 +65,8 @@ fn the_command_and_the_library_have_the_content_and_the_type_of_each_value() {
     {
         record.write_json(&mut of_library).expect("memory can be written");
     }
-    assert_eq!(String::from_utf8(of_library), String::from_utf8(output.stdout));
+    let of_command = String::from_utf8(output.stdout).map(|lines| without_outcomes(&lines));
+    assert_eq!(String::from_utf8(of_library), of_command);
 }
 
 #[test]

@@ -29,6 +29,7 @@ fn the_lines_are_those_that_the_clients_have_logged() {
             "client_address",
             "transactional_id",
             "transaction",
+            "outcome",
             "key_size",
             "payload_size",
         ];

@@ -5,7 +5,7 @@ use kraft_testing::files::{empty_folder, write_file};
 use kraft_testing::recordings::read_capture;
 use kraft_testing::secrets_capture::{ON_OTHER_PORT, SecretsCapture, VARIETY, VARIETY_RECORDS, parts_of, report_of};
 
-use crate::harness::command::{run, run_with_input};
+use crate::harness::command::{run, run_with_input, without_outcomes};
 
 #[test]
 fn all_sources_of_secrets_give_all_records() {
@@ -20,11 +20,15 @@ fn all_sources_of_secrets_give_all_records() {
         let keys = write_file("sources.keys", capture.key_log.trim_end().replace('\n', "\r\n"));
         let bare = write_file("bare.pcapng", capture.without_secrets());
         assert_eq!(run(&["records", "--keys", &keys, &bare]), expected);
-        assert_eq!(
+        for piped in [
             run_with_input(&["records", "--keys", &keys, "-"], &capture.without_secrets()),
-            expected
-        );
-        assert_eq!(run_with_input(&["records", "-"], &read_capture(path)), expected);
+            run_with_input(&["records", "-"], &read_capture(path)),
+        ] {
+            assert_eq!(
+                (piped.status, piped.stdout, &*piped.stderr),
+                (0, without_outcomes(&expected.stdout), "")
+            );
+        }
 
         // The secrets are at the end of the second file.
         let later = capture.packets.split_off(capture.packets.len() / 2);

@@ -7,4 +7,5 @@ mod limits;
 #[cfg(feature = "plugin")]
 pub(crate) mod pages;
 mod readme;
+mod resend;
 mod testing_page;

@@ -23,7 +23,7 @@ fn example(heading: &str, language: &str) -> &'static str {
 }
 
 /// Runs a program in `folder`, with that folder and kraftshark in the PATH.
-fn run_in(folder: &Path, program: &str, arguments: &[&str]) -> Outcome {
+pub(super) fn run_in(folder: &Path, program: &str, arguments: &[&str]) -> Outcome {
     let binaries = Path::new(env!("CARGO_BIN_EXE_kraftshark")).with_file_name("");
     let mut path = vec![folder.to_owned(), binaries];
     path.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));

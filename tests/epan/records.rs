@@ -9,7 +9,7 @@ use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::produce;
 use kraft_testing::worst_cases::TrafficWriter;
 
-use crate::harness::command::run_with_input;
+use crate::harness::command::{run_with_input, without_outcomes};
 use crate::harness::tshark::tshark;
 
 /// From `kraftshark capture`: a Java client produces 50 records, and consumes them.
@@ -25,11 +25,13 @@ fn tshark_prints_the_lines_of_the_command_in_one_pass_and_in_two() {
         "records/shop.pcap",
         "versions/codecs-kafka-0.10.pcap",
         "transport/haproxy-both-legs.pcap",
+        "faults/one-sequence-number.pcap.zst",
+        "faults/written-again.pcap.zst",
     ] {
         let file = readable(capture);
         let expected = tshark().run_command(&["records", &file]);
         assert!(expected.lines().count() > 10, "{capture}");
-        // Neither a single pass nor a pipe knows how a transaction will end.
+        // Neither a single pass nor a pipe knows how a transaction will end, or what will become of a record.
         let of_pipe = run_with_input(&["records", "-"], &fs::read(&file).expect("it was copied")).stdout;
         for (passes, expected) in [("-n", of_pipe), ("-2", expected)] {
             let printed = tshark().run(&[passes, "-q", "-r", &file, "-z", "kraft,records"]);
@@ -58,10 +60,10 @@ fn tshark_prints_the_messages_and_the_baseline_of_the_command() {
         let expected = tshark().run_command(&[arguments, &[&file]].concat());
         for passes in [&[][..], &["-2"]] {
             let printed = tshark().run(&[&["-q", "-r", &file, "-z", option], passes].concat());
-            let printed = if passes.is_empty() {
-                printed
+            let (printed, expected) = if passes.is_empty() {
+                (printed, without_outcomes(&expected))
             } else {
-                without_assigned_offsets(&printed)
+                (without_assigned_offsets(&printed), expected.clone())
             };
             assert!(printed == expected, "{option} {passes:?}");
         }
@@ -171,7 +173,10 @@ fn topic_and_direction_select_the_same_records_as_in_the_command() {
     let file = readable("records/shop.pcap");
     let expected = tshark().run_command(&["records", "--topic=stock,prices", "--direction=produce", &file]);
     let option = "kraft,records,topic=stock,direction=produce,topic=prices,tcp";
-    assert_eq!(tshark().run(&["-q", "-r", &file, "-z", option]), expected);
+    assert_eq!(
+        tshark().run(&["-q", "-r", &file, "-z", option]),
+        without_outcomes(&expected)
+    );
     for wrong in [
         "kraft,records,direction=up",
         "kraft,records,direction=produce,direction=fetch",

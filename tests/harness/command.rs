@@ -99,3 +99,12 @@ pub(crate) fn run_with_input(arguments: &[&str], capture: &[u8]) -> Outcome {
         wait_for(child)
     })
 }
+
+/// The lines of `records` for a file, as they are for a pipe: without the key `outcome`.
+pub(crate) fn without_outcomes(lines: &str) -> String {
+    let without = |line: &str| match line.rsplit_once(r#","outcome":""#) {
+        Some((before, rest)) => [before, rest.split_once('"').expect("the string ends").1].concat(),
+        None => line.to_owned(),
+    };
+    lines.split_inclusive('\n').map(without).collect()
+}

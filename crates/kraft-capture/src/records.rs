@@ -10,6 +10,7 @@ use kraft_protocol::util::Timestamp;
 use kraft_report::NotRead;
 
 use super::dissect::PduObserver;
+use super::outcome_search::OutcomeSearch;
 use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
 use super::transaction_search::TransactionSearch;
 
@@ -17,6 +18,8 @@ use super::transaction_search::TransactionSearch;
 pub(crate) struct RecordObserver {
     pub(crate) export: RecordExport,
     pub(crate) transactions: TransactionSearch,
+    /// `None` if the captures can be read only once.
+    pub(crate) outcomes: Option<OutcomeSearch>,
 }
 
 impl PduObserver for RecordObserver {
@@ -36,6 +39,7 @@ impl PduObserver for RecordObserver {
     fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         if let Some(mut transfer) = self.export.read_pdu(dissection, pdu, tape, analysis.state()) {
             transfer.resolve_transaction(|write| self.transactions.outcome_of(write));
+            transfer.resolve_outcomes(|frame| self.outcomes.as_mut()?.outcomes_in(frame));
             self.export.add(transfer, analysis.state());
         }
     }
@@ -123,10 +127,20 @@ impl<'a> RecordReader<'a> {
     ///
     /// # Errors
     /// [`io::ErrorKind::InvalidInput`] if the captures have no packet in that time or no such client, or were read completely
-    /// and have no such topic.
+    /// and have no such topic. Another kind if they could not be read again for the outcomes of records.
     pub fn require_known_names(&self) -> io::Result<()> {
         self.pipeline.times.require_packets()?;
         let sink = &self.pipeline.processor.sink;
+        if let Some(error) = sink
+            .observer
+            .outcomes
+            .as_ref()
+            .and_then(|search| search.failure.as_ref())
+        {
+            return Err(io::Error::other(format!(
+                "The outcomes of the records are missing: {error}"
+            )));
+        }
         let filter = &sink.observer.export.filter;
         filter.clients.require_known(sink.analysis.state())?;
         filter.topics.require_known(&self.not_read(), sink.analysis.state())

@@ -52,8 +52,8 @@ pub(crate) fn reader_of<'a>(
 fn allow_open_files(captures: usize) {
     use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
 
-    /// The searches for topic names and for transactions read the captures beside the main pass.
-    const PASSES: rlim_t = 3;
+    /// The searches for topic names, transactions and outcomes read the captures beside the main pass.
+    const PASSES: rlim_t = 4;
     const OTHER_FILES: rlim_t = 64;
     /// macOS may reject a higher limit than its `OPEN_MAX`, even without a hard limit.
     const PORTABLE_LIMIT: rlim_t = 10_240;

@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use kraft_capture::{ReadStep, Reader, RecordReader};
-use kraft_export::{PlainType, RecordDirection};
+use kraft_export::{PlainType, RecordDirection, RecordOutcome};
 
-use crate::arguments::{DirectionArgument, RecordsArguments, TypeArgument};
+use crate::arguments::{DirectionArgument, OutcomeArgument, RecordsArguments, TypeArgument};
 use crate::export::{self, ExportSummary, OUTPUT_BUFFER_SIZE, Output, has_time_range, is_live};
 use crate::pipe;
 use crate::progress::DelayedBar;
@@ -36,6 +36,9 @@ pub(crate) fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
 fn advice_if_empty(arguments: &RecordsArguments) -> Option<&'static str> {
     let is_key_log = |key: &String| Path::new(key).is_file();
     Some(match arguments.topic[..] {
+        _ if !arguments.outcome.is_empty() => {
+            "No record has this outcome and matches all other options. To see the counts: kraftshark --table ledger FILE"
+        }
         _ if arguments.key.iter().any(is_key_log) => {
             "No record has this key. To decrypt TLS with a key log, write --keys"
         }
@@ -71,6 +74,9 @@ fn with_options<'a>(mut reader: Reader<'a>, arguments: &RecordsArguments) -> Rea
     if let Some(argument) = arguments.value_type {
         reader = reader.value_type(plain_type(argument));
     }
+    for &argument in &arguments.outcome {
+        reader = reader.outcome(record_outcome(argument));
+    }
     if arguments.list {
         reader = reader.list();
     }
@@ -78,6 +84,16 @@ fn with_options<'a>(mut reader: Reader<'a>, arguments: &RecordsArguments) -> Rea
         Some(DirectionArgument::Produce) => reader.direction(RecordDirection::Produce),
         Some(DirectionArgument::Fetch) => reader.direction(RecordDirection::Fetch),
         None => reader,
+    }
+}
+
+const fn record_outcome(argument: OutcomeArgument) -> RecordOutcome {
+    match argument {
+        OutcomeArgument::Lost => RecordOutcome::Lost,
+        OutcomeArgument::Unknown => RecordOutcome::Unknown,
+        OutcomeArgument::Duplicated => RecordOutcome::Duplicated,
+        OutcomeArgument::MaybeDuplicated => RecordOutcome::MaybeDuplicated,
+        OutcomeArgument::Written => RecordOutcome::Written,
     }
 }
 

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use kraft_protocol::util::Timestamp;
 use kraft_report::ClientFilter;
+use kraft_state::RecordOutcome;
 
 use super::record::RecordDirection;
 use crate::topic_filter::TopicFilter;
@@ -19,6 +20,8 @@ pub struct RecordFilter {
     pub groups: Vec<String>,
     /// `None` for both directions.
     pub direction: Option<RecordDirection>,
+    /// The final outcomes of the produced records, of which only the first attempt is then exported; empty for all records.
+    pub outcomes: Vec<RecordOutcome>,
     /// The keys of the records, as the user has written them; empty for all.
     pub keys: Vec<Vec<u8>>,
     /// The names and values of headers. For each name, a record needs one of its values.
@@ -30,7 +33,8 @@ pub struct RecordFilter {
 impl RecordFilter {
     /// Whether the records in this direction are exported.
     pub(super) fn has_direction(&self, direction: RecordDirection) -> bool {
-        self.direction.is_none_or(|wanted| wanted == direction)
+        let may_have_outcome = self.outcomes.is_empty() || direction == RecordDirection::Produce;
+        may_have_outcome && self.direction.is_none_or(|wanted| wanted == direction)
     }
 
     /// Whether a message at this time is exported.

@@ -5,6 +5,7 @@ use std::io;
 use kraft_datum::Content;
 use kraft_protocol::object_tree::Value;
 use kraft_protocol::util::PduId;
+use kraft_state::RecordOutcome;
 use serde::ser::{Serialize, SerializeMap, SerializeSeq, SerializeStruct, Serializer};
 
 use super::datum::{DatumExport, DiscardBudget, RecordContent, may_have_schema};
@@ -43,8 +44,8 @@ pub(super) struct LineWriter {
     buffer: Vec<u8>,
     /// What [`add_origin`] has written last.
     origin: Vec<u8>,
-    /// The message and the status of that record. Records that share both have the same origin.
-    origin_of: Option<(PduId, RecordStatus)>,
+    /// The message, the status and the outcome of that record. Records that share these have the same origin.
+    origin_of: Option<(PduId, RecordStatus, Option<RecordOutcome>)>,
 }
 
 impl LineWriter {
@@ -68,7 +69,7 @@ impl LineWriter {
             add_trees(record, &mut &mut json)?;
         }
         add_sizes(record, &mut &mut json)?;
-        let origin_of = Some((transfer.pdu, record.status));
+        let origin_of = Some((transfer.pdu, record.status, record.outcome));
         if self.origin_of == origin_of {
             json.raw(&self.origin);
         } else {
@@ -169,6 +170,7 @@ fn add_origin<S: SerializeStruct>(record: &Record, object: &mut S) -> Result<(),
         object.serialize_field("transactional_id", id)?;
     }
     add_if_any("transaction", record.transaction.as_ref(), object)?;
+    add_if_any("outcome", record.outcome.map(RecordOutcome::name).as_ref(), object)?;
     if let Some(layout) = record.layout_version {
         object.serialize_field("layout_version", &layout)?;
     }

@@ -9,6 +9,7 @@ use kraft_protocol::object_tree::Value;
 use kraft_protocol::util::TimeDelta;
 use kraft_protocol::util::text::{as_printable_text, truncate_utf8, write_number, write_text};
 use kraft_report::format_duration;
+use kraft_state::RecordOutcome;
 use serde::Serialize;
 use serde_json::Value as Json;
 
@@ -111,6 +112,12 @@ impl ListWriter {
             (RecordStatus::Ok, None) if record.transactional_id.is_some() => self.line.push_str("in transaction"),
             (status @ RecordStatus::Unacknowledged, Some(outcome)) => write!(self.line, "{status}, {outcome}")?,
             (status, _) => write!(self.line, "{status}")?,
+        }
+        match (record.status, record.outcome) {
+            (RecordStatus::Ok, Some(RecordOutcome::Written))
+            | (RecordStatus::Unacknowledged, Some(RecordOutcome::Unknown))
+            | (_, None) => {}
+            (_, Some(outcome)) => write!(self.line, ", finally {outcome}")?,
         }
         self.end_cell();
 

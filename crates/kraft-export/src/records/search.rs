@@ -1,4 +1,4 @@
-//! Selects records by their keys and headers. A user may write these in any form in which the list shows them.
+//! Selects records by their outcomes, keys and headers. A user may write a key or header in any form in which the list shows them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -6,6 +6,7 @@ use std::io;
 use data_encoding::HEXLOWER_PERMISSIVE;
 use foldhash::HashSet;
 use kraft_protocol::object_tree::Value;
+use kraft_state::RecordOutcome;
 use serde_json::Value as Json;
 
 use super::datum::{DatumExport, DiscardBudget, may_have_schema};
@@ -13,10 +14,12 @@ use super::filter::RecordFilter;
 use super::list::{EMPTY, NULL};
 use super::plain::PlainType;
 use super::record::Record;
+use super::transfer::PartitionBatches;
 
-/// The keys and headers that are wanted. The default selects all records.
+/// The outcomes, keys and headers that are wanted. The default selects all records.
 #[derive(Debug, Default)]
 pub(super) struct RecordSearch {
+    outcomes: Vec<RecordOutcome>,
     keys: HashSet<Vec<u8>>,
     decoded_keys: Vec<Json>,
     wants_null_key: bool,
@@ -26,12 +29,13 @@ pub(super) struct RecordSearch {
 }
 
 impl RecordSearch {
-    /// Prepares the search for the keys and headers of a filter.
+    /// Prepares the search for the outcomes, keys and headers of a filter.
     ///
     /// # Errors
     /// [`io::ErrorKind::InvalidInput`] if a key cannot be of the `key_type`.
     pub(super) fn new(filter: &RecordFilter, key_type: Option<PlainType>) -> io::Result<RecordSearch> {
         let mut search = RecordSearch {
+            outcomes: filter.outcomes.clone(),
             key_type,
             ..RecordSearch::default()
         };
@@ -72,7 +76,21 @@ impl RecordSearch {
     #[inline]
     pub(super) fn selects(&self, record: &Record, decoder: &mut DatumExport, budget: &mut DiscardBudget) -> bool {
         let wants_any_key = self.keys.is_empty() && self.decoded_keys.is_empty() && !self.wants_null_key;
-        self.has_headers(record) && (wants_any_key || self.has_key(record, decoder, budget))
+        self.has_outcome(record) && self.has_headers(record) && (wants_any_key || self.has_key(record, decoder, budget))
+    }
+
+    fn has_outcome(&self, record: &Record) -> bool {
+        let is_wanted = |outcome| self.outcomes.contains(&outcome);
+        self.outcomes.is_empty() || (record.outcome.is_some_and(is_wanted) && !record.is_resent)
+    }
+
+    /// Whether a partition may have a wanted record. Otherwise, its batches need not be decompressed.
+    pub(super) fn may_select(&self, partition: &PartitionBatches) -> bool {
+        let is_wanted = |outcome| self.outcomes.contains(&outcome);
+        let mut traced = partition.traced.iter().flatten();
+        let wants_untraced =
+            self.outcomes.is_empty() || is_wanted(RecordOutcome::Written) || is_wanted(RecordOutcome::Unknown);
+        wants_untraced || traced.any(|(_, run)| run.is_first && is_wanted(run.outcome))
     }
 
     fn has_headers(&self, record: &Record) -> bool {

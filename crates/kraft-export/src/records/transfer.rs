@@ -12,9 +12,9 @@ use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FE
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{ConnectionId, Name, NameKind, PduId, Timestamp};
 use kraft_protocol::views::{ProduceRequest, View};
-use kraft_state::State;
 use kraft_state::facts::produce::expects_response;
 use kraft_state::facts::{Acknowledgment, PartitionEntry, PartitionKey, read_partitions};
+use kraft_state::{OutcomeTrace, RequestPlace, State, TracedRecords};
 
 use super::datum::DiscardBudget;
 use super::record::{RecordDirection, TransactionOutcome};
@@ -39,6 +39,8 @@ pub struct Transfer {
     /// `None` unless this is a Produce request in a transaction.
     write: Option<TransactionalWrite>,
     pub(super) transaction: Option<TransactionOutcome>,
+    /// `None` unless this is a Produce request.
+    place: Option<RequestPlace>,
     /// False if the records are not exported, and only read for the delays of others.
     pub(super) is_selected: bool,
     pub(super) broker: Option<i32>,
@@ -78,6 +80,11 @@ pub(super) struct PartitionBatches {
     /// The batches as they are on the wire. The last one may be incomplete.
     pub(super) bytes: Vec<u8>,
     pub(super) delivery: Delivery,
+    /// The byte offset of the partition in its message.
+    at: u32,
+    /// The records whose final outcome is not that of their response, each run with the index of its first record. `None` if the
+    /// final outcomes are not known.
+    pub(super) traced: Option<Vec<(u32, TracedRecords)>>,
 }
 
 /// Determines which records of a partition count, and their outcome.
@@ -146,6 +153,7 @@ impl RecordMessage<'_> {
             transactional_id: self.transactional_id(),
             write: TransactionalWrite::of(self.body, self.pdu.frame.frame),
             transaction: None,
+            place: (self.direction == RecordDirection::Produce).then(|| state.place_of(self.id, self.pdu.frame.frame)),
             is_selected: self.is_selected,
             layout_version: self.dissection.older_layout(),
             broker: advertised.and_then(|advertised| advertised.broker),
@@ -210,6 +218,8 @@ impl RecordMessage<'_> {
                 key: entry.key(),
                 bytes: entry.batches().to_vec(),
                 delivery: self.delivery(entry, state),
+                at: entry.range.at,
+                traced: None,
             });
         }
     }
@@ -236,6 +246,19 @@ impl Transfer {
     pub fn resolve_transaction(&mut self, find: impl FnOnce(TransactionalWrite) -> Option<TransactionOutcome>) {
         if self.is_selected && !self.partitions.is_empty() {
             self.transaction = self.write.and_then(find);
+        }
+    }
+
+    /// Calls `find` for the final outcomes in a frame, if there are exported records that are produced.
+    pub fn resolve_outcomes<'a>(&mut self, find: impl FnOnce(u32) -> Option<&'a OutcomeTrace>) {
+        if let Some(place) = self.place
+            && self.is_selected
+            && !self.partitions.is_empty()
+            && let Some(trace) = find(place.frame)
+        {
+            for partition in &mut self.partitions {
+                partition.traced = Some(trace.of_partition(place, partition.at).collect());
+            }
         }
     }
 

@@ -5,6 +5,7 @@ mod baseline;
 mod baseline_settings;
 mod message;
 mod message_json;
+mod outcomes;
 mod record_list;
 mod record_search;
 mod records;

@@ -148,6 +148,7 @@ fn a_real_producer_has_aborted_two_of_five_transactions() {
 
     for record in &mut records {
         record.transaction = None;
+        record.outcome = None;
     }
     let bytes = std::fs::read(path).expect("the file is bundled");
     assert_eq!(produced(Reader::new().stream("", &bytes[..])), records);

@@ -27,6 +27,7 @@ end
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l table -d 'Print this table instead of the report; repeatable. Add --json to get all columns' -r -f -a "clients\t''
 errors\t''
 producers\t''
+ledger\t''
 consumers\t''
 groups\t''
 members\t''
@@ -74,6 +75,7 @@ complete -c kraftshark -n "not __fish_seen_subcommand_from report records messag
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l table -d 'Print this table instead of the report; repeatable. Add --json to get all columns' -r -f -a "clients\t''
 errors\t''
 producers\t''
+ledger\t''
 consumers\t''
 groups\t''
 members\t''
@@ -114,6 +116,11 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l header
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s t -l topic -d 'Print only the records of this topic, given by name or by id; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l direction -d 'Print only the records that are produced, or only those that are fetched' -r -f -a "produce\t'From producers to brokers'
 fetch\t'From brokers to consumers'"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l outcome -d 'Print only the produced records with this final outcome, each once; repeatable' -r -f -a "lost\t'Not in the log, and not sent again'
+unknown\t'The capture does not show whether it is in the log'
+duplicated\t'In the log more than once'
+maybe_duplicated\t'In the log, and possibly more than once'
+written\t'In the log once'"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schemas -d 'Decode keys and values with the schemas in this file or folder' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l key-type -d 'Decode all keys as Kafka\'s serializer for this type writes them' -r -f -a "long\t'LongSerializer: 8 bytes'
 int\t'IntegerSerializer: 4 bytes'
@@ -174,6 +181,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l captur
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l table -d 'Print this table instead of the report; repeatable. Add --json to get all columns' -r -f -a "clients\t''
 errors\t''
 producers\t''
+ledger\t''
 consumers\t''
 groups\t''
 members\t''
