@@ -10,8 +10,9 @@ RUN = Path(__file__).resolve().with_name("run")
 MOCK = '#!/bin/sh\n[ "$1 $2 $3" = "--json --table ledger" ] && cat "$4"\n'
 
 
-def row(topic="orders", group=None, lost=0, duplicated=0, unknown=0):
-    return {"topic": topic, "group": group, "sent": 50, "lost": lost, "duplicated": duplicated, "unknown": unknown}
+def row(topic="my-orders", group=None, **counts):
+    zeros = {"lost": 0, "duplicated": 0, "unknown": 0, "maybe_duplicated": 0}
+    return {"partition": f"{topic}-0", "group": group, "sent": 50, **zeros, **counts}
 
 
 class Judge(unittest.TestCase):
@@ -27,12 +28,12 @@ class Judge(unittest.TestCase):
         folder = self.folder / f"seed-{seed:04}"
         folder.mkdir(exist_ok=True)
         truth = {
-            "seed": seed, "topic": "orders", "topic_id": "AAAB", "fault": "kill",
+            "seed": seed, "topic": "my-orders", "topic_id": "AAAB", "fault": "kill",
             "settings": {"library": "java", "acks": 1}, "sent": 100, "lost": lost, "duplicated": duplicated,
         }
         (folder / "truth.json").write_text(json.dumps(truth))
-        (folder / "client.pcap").write_text(json.dumps({"ledger": client}))
-        (folder / "broker.pcap").write_text(json.dumps({"ledger": broker}))
+        (folder / "client.pcap").write_text(json.dumps({"tables": {"ledger": client}}))
+        (folder / "broker.pcap").write_text(json.dumps({"tables": {"ledger": broker}}))
 
     def judge(self):
         return subprocess.run([RUN, "judge", self.folder, "--kraftshark", self.mock], capture_output=True, text=True)
@@ -55,15 +56,19 @@ class Judge(unittest.TestCase):
         self.write_run(0, client=[row(lost=3, duplicated=2)], broker=[row("AAAB", lost=4)])
         self.assert_fails_only("proven count above")
 
-    def test_an_unknown_record_covers_one_loss_or_one_duplicate(self):
-        self.write_run(0, client=[row(unknown=4)])
+    def test_the_unknown_records_must_cover_the_losses(self):
+        self.write_run(0, client=[row(unknown=2, maybe_duplicated=9)])
+        self.assert_fails_only("proven + unknown")
+
+    def test_the_possible_duplicates_must_cover_the_true_ones(self):
+        self.write_run(0, client=[row(unknown=9, maybe_duplicated=1)])
         self.assert_fails_only("proven + unknown")
 
     def test_a_quarter_of_the_affected_runs_may_be_inexact(self):
         for seed in range(3):
-            self.write_run(seed, client=[row(unknown=5)])
+            self.write_run(seed, client=[row(unknown=3, maybe_duplicated=2)])
         self.assertEqual(self.judge().returncode, 0)
-        self.write_run(3, client=[row(unknown=5)])
+        self.write_run(3, client=[row(unknown=3, maybe_duplicated=2)])
         self.assert_fails_only("8 of 12")
 
     def test_twelve_runs_must_lose_records(self):

@@ -2,7 +2,7 @@
 
 import json
 import subprocess
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from pathlib import Path
 
 from . import TrialError
@@ -20,15 +20,16 @@ class Counts:
     lost: int
     duplicated: int
     unknown: int = 0
+    maybe_duplicated: int = 0
 
 
 def read_ledger(kraftshark: str, capture: Path, topic_names: set[str]) -> Counts:
     """The sums of a topic's partitions. A capture may show only the topic's id, so that is one of its names."""
     done = subprocess.run([kraftshark, "--json", "--table", "ledger", capture], capture_output=True, text=True)
     try:
-        ledger = json.loads(done.stdout)["ledger"]
-        rows = [row for row in ledger if row["group"] is None and row["topic"] in topic_names]
-        return Counts(*(sum(row[key] for row in rows) for key in ("sent", "lost", "duplicated", "unknown")))
+        ledger = json.loads(done.stdout)["tables"]["ledger"]
+        rows = [row for row in ledger if row["group"] is None and row["partition"].rpartition("-")[0] in topic_names]
+        return Counts(*(sum(row[field.name] for row in rows) for field in fields(Counts)))
     except (ValueError, KeyError, TypeError) as error:
         raise TrialError(f"no ledger for {capture} ({error!r}, exit {done.returncode}): {done.stderr}") from error
 
@@ -47,10 +48,12 @@ class Comparison:
         return any(one.lost > self.truth.lost or one.duplicated > self.truth.duplicated for one in ledgers)
 
     def misses_records(self) -> bool:
-        """Whether the client's unknown records are too few. None of them can be both lost and duplicated."""
-        unproven_losses = max(self.truth.lost - self.client.lost, 0)
-        unproven_duplicates = max(self.truth.duplicated - self.client.duplicated, 0)
-        return unproven_losses + unproven_duplicates > self.client.unknown
+        """Whether a true count is above the proven and the unknown records of the client together."""
+        client = self.client
+        return (
+            self.truth.lost > client.lost + client.unknown
+            or self.truth.duplicated > client.duplicated + client.maybe_duplicated
+        )
 
     def is_exact(self) -> bool:
         return self.client.lost == self.truth.lost and self.client.duplicated == self.truth.duplicated
@@ -64,8 +67,10 @@ class Comparison:
         if self.client.sent != self.truth.sent:
             remarks.append(f"counts {self.client.sent} sent, not {self.truth.sent}")
         truth = f"{self.truth.lost}/{self.truth.duplicated}"
-        client, broker = (f"{one.lost}/{one.duplicated}/{one.unknown}" for one in (self.client, self.broker))
-        return f"{self.label}  true {truth:9} client {client:13} broker {broker:13} {', '.join(remarks)}"
+        client, broker = (
+            f"{one.lost}+{one.unknown}/{one.duplicated}+{one.maybe_duplicated}" for one in (self.client, self.broker)
+        )
+        return f"{self.label}  true {truth:9} client {client:17} broker {broker:17} {', '.join(remarks)}"
 
 
 def compare(folder: Path, kraftshark: str) -> Comparison:
@@ -105,7 +110,7 @@ def judge(folder: Path, kraftshark: str) -> bool:
     run_folders = sorted(folder.glob("seed-*/"))
     if not run_folders:
         raise TrialError(f"{folder} has no runs")
-    print("The counts are lost/duplicated/unknown.")
+    print("The counts are lost/duplicated, each as proven+unknown.")
     runs = []
     for run_folder in run_folders:
         runs.append(compare(run_folder, kraftshark))
