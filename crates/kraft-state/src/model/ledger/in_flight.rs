@@ -79,6 +79,10 @@ impl UnansweredRequests {
         Some(removed)
     }
 
+    pub(crate) fn contains(&self, request: PduId) -> bool {
+        self.requests.contains_key(&request)
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.requests.is_empty()
     }

@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 
 use kraft_protocol::decode::records::RecordDigest;
-use kraft_protocol::util::{Health, StableMap, Timestamp, limits};
+use kraft_protocol::util::{ConnectionId, Health, PduId, StableMap, Timestamp, limits};
 
 use super::reader_account::sum;
 use crate::facts::{ClientKey, TopicPartition};
@@ -23,7 +23,9 @@ pub struct ProducerAccount {
     pub failed: Option<u64>,
     /// The number of acknowledged batches.
     pub(crate) batches: u32,
-    /// The newest record in those batches.
+    /// The last request with `acks` other than 0, and its connection.
+    pub(crate) last_request: Option<(PduId, ConnectionId)>,
+    /// The newest acknowledged record.
     pub(crate) newest: Option<NewestRecord>,
     /// The content of the first record that was sent.
     first_content: Option<NonZeroU64>,
@@ -59,6 +61,7 @@ impl Default for ProducerAccount {
             acknowledged: Some(0),
             failed: Some(0),
             batches: 0,
+            last_request: None,
             newest: None,
             first_content: None,
             has_varied: false,

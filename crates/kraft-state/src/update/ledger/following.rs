@@ -1,7 +1,7 @@
 //! Begins and ends the tracking of records.
 
 use foldhash::HashSet;
-use kraft_protocol::util::{ConnectionId, TimeDelta, Timestamp};
+use kraft_protocol::util::{ConnectionId, Endpoint, PduId, TimeDelta, Timestamp};
 
 use crate::facts::ClientKey;
 use crate::model::ledger::Ledger;
@@ -17,6 +17,9 @@ use crate::thresholds::{MANY_REPEATS, SAME_EVENT, WINDOW};
 
 /// Less than the default of `retry.backoff.ms` with its jitter.
 const MIN_RETRY_DELAY: TimeDelta = TimeDelta::from_millis(50);
+
+/// The number of requests on a connection that a producer may give up at once. Most have five in flight.
+const MAX_LEFT_BEHIND: usize = 64;
 
 /// Tracks all records of a batch, and where their producer goes from now on.
 pub(super) fn track(batch: &mut UnansweredBatch, state: &mut State) {
@@ -188,6 +191,27 @@ pub(super) fn track_overdue(now: Timestamp, state: &mut State) {
             }
         }
         state.ledger.in_flight.insert(request);
+    }
+}
+
+/// Tracks the requests on a `connection` if its `last` one for a partition has no response, and the producer now sends that
+/// partition to another `broker`. It may know of a close that the capture does not show.
+pub(super) fn track_left_behind(last: PduId, connection: ConnectionId, broker: Endpoint, state: &mut State) {
+    let connection = state.connection(connection);
+    // A client that writes to two clusters gets responses from both.
+    let is_silent = !connection.exchanges.has_seen_response() && !connection.transport.is_one_sided();
+    let has_moved = |former| former != broker && (is_silent || state.are_peers([former, broker]));
+    if !state.ledger.in_flight.contains(last) || connection.is_closed() || !connection.server().is_some_and(has_moved) {
+        return;
+    }
+    for id in Vec::from_iter(connection.exchanges.requests().take(MAX_LEFT_BEHIND)) {
+        if let Some(mut request) = state.ledger.in_flight.remove(id) {
+            let untracked = request.batches.iter_mut().filter(|batch| batch.untracked_count() > 0);
+            for batch in untracked {
+                track_overdue_batch(batch, state);
+            }
+            state.ledger.in_flight.insert(request);
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use kraft_protocol::decode::records::{BatchHeader, Decompression, RecordDigest, 
 use kraft_protocol::util::{ConnectionId, Endpoint, Name, PduRef};
 use kraft_protocol::views::ProduceRequest;
 
-use super::following::{enforce_limit, stop_following, track, track_overdue, update_attempts};
+use super::following::{enforce_limit, stop_following, track, track_left_behind, track_overdue, update_attempts};
 use crate::facts::produce::has_transactional_id;
 use crate::facts::{ClientKey, PartitionEntry, TopicPartition};
 use crate::model::ledger::Ledger;
@@ -111,8 +111,13 @@ fn enter_batch(
 
     let account = state.partitions.producer_accounts.entry((sent.client, target));
     account.add_batch(count, batch.records.iter().map(|record| record.digest));
+    let has_varied = account.has_varied;
+    let previous = account.last_request.replace((sent.request.pdu, sent.connection));
+    if let Some((previous, connection)) = previous.filter(|(_, connection)| *connection != sent.connection) {
+        track_left_behind(previous, connection, sent.server, state);
+    }
     if state.ledger.tracked.awaits_from(&sent) {
-        join_retries(&mut batch, account.has_varied, &mut state.ledger);
+        join_retries(&mut batch, has_varied, &mut state.ledger);
         note_unrecognized(&batch, header, &mut state.ledger);
     }
     if request.is_too_late {

@@ -1,9 +1,10 @@
 //! Tests `kraft_diagnosis::checks::delivery::losses`, and when the ledger counts a record as lost or as unknown.
 
+use kraft_capture::report_from;
 use kraft_report::Verdict;
 use kraft_testing::batches::{batch_at_time, legacy_message, record};
 use kraft_testing::consumer::Consumer;
-use kraft_testing::recordings::{only_alarm, report_of_recording};
+use kraft_testing::recordings::{only_alarm, read_capture, report_of_recording};
 use kraft_testing::reports::report;
 use kraft_testing::scenario::{CONTROLLER, CONTROLLER_2};
 use kraft_testing::scenes::ledger::{NOT_LEADER, Shop, TIMED_OUT, TOO_FEW_REPLICAS};
@@ -197,4 +198,17 @@ fn unanswered_filler_may_have_been_sent_again_by_the_application() {
     };
     assert_eq!(counts_before("***"), "9 sent, 1 unknown");
     assert_eq!(counts_before("*****"), "9 sent, 1 lost");
+}
+
+#[test]
+fn a_prompt_retry_at_another_broker_is_recognized_without_the_close() {
+    let path = "tests/captures/retry-after-unseen-close.pcap.zst";
+    let report = report_from(&read_capture(path)[..]).expect("the capture should be valid");
+    let total = report.capture.ledger.expect("the report has no filter");
+    assert!(total.sent > 10);
+    assert_eq!(
+        (report.verdict, total.acknowledged),
+        (Verdict::Ok, total.sent),
+        "{report}"
+    );
 }
