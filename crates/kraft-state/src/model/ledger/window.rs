@@ -109,6 +109,19 @@ impl Window {
         batch.sent.offsets(batch.base_offset).contains(&offset).then_some(batch)
     }
 
+    /// The number of a recent batch in a log that has exactly these `records`, from the producer of `sent`.
+    pub(crate) fn identical_batch(&self, log: u32, sent: &SentBatch, records: &[SentRecord]) -> Option<u64> {
+        const MAX_COMPARED: usize = 256;
+
+        let is_identical = |batch: &AppendedBatch| {
+            let digest = |record: &SentRecord| record.digest;
+            batch.sent.client == sent.client && batch.records.iter().map(digest).eq(records.iter().map(digest))
+        };
+        let latest = self.by_offset.range((log, i64::MIN)..=(log, i64::MAX)).rev();
+        let mut numbers = latest.take(MAX_COMPARED).map(|(_, number)| *number);
+        numbers.find(|number| self.get(*number).is_some_and(is_identical))
+    }
+
     /// The first batch of a log that begins at `offset` or later.
     pub(crate) fn first_from(&self, log: u32, offset: i64) -> Option<&AppendedBatch> {
         let (_, &number) = self.by_offset.range((log, offset)..=(log, i64::MAX)).next()?;

@@ -24,6 +24,7 @@ const MAX_LEFT_BEHIND: usize = 64;
 /// Tracks all records of a batch, and where their producer goes from now on.
 pub(super) fn track(batch: &mut UnansweredBatch, state: &mut State) {
     join_originals(batch, state);
+    join_identical(batch, state);
     let ledger = &mut state.ledger;
     let sent = &batch.sent;
     let new_route = || ProducerRoute::new(sent, batch.end_before);
@@ -38,6 +39,37 @@ pub(super) fn track(batch: &mut UnansweredBatch, state: &mut State) {
             ledger.lookalikes.entry((sent.client, sent.target.topic, digest.sizes));
         }
     }
+}
+
+/// Joins an old batch with an acknowledged one that is identical, however common its content. The kernel may still send the
+/// requests of a connection that its producer has long given up.
+fn join_identical(batch: &mut UnansweredBatch, state: &mut State) -> Option<()> {
+    let sent = batch.sent;
+    let newest = state
+        .partitions
+        .producer_accounts
+        .get(&(sent.client, sent.target))?
+        .newest?;
+    let is_old = |record: &SentRecord| {
+        record.tracked.is_none()
+            && record
+                .digest
+                .timestamp
+                .is_some_and(|timestamp| timestamp < newest.timestamp)
+    };
+    if sent.is_transactional || !batch.records.iter().all(is_old) {
+        return None;
+    }
+    let ledger = &mut state.ledger;
+    let number = ledger.window.identical_batch(newest.log, &sent, &batch.records)?;
+    for (index, record) in (0..).zip(&mut batch.records) {
+        let id = track_appended(number, index, ledger)?;
+        let attempt = SendAttempt::new(&sent, index, record.digest);
+        ledger.tracked.add_attempt(id, attempt, RetryEvidence::Weak);
+        record.tracked = Some(id);
+        ledger.count_as_resent(sent.target, sent.weight().into());
+    }
+    Some(())
 }
 
 /// Finds the records of a batch that were acknowledged before, with the same content and the same timestamp, and tracks both as one.

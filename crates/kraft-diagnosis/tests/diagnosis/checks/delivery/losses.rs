@@ -212,3 +212,11 @@ fn a_prompt_retry_at_another_broker_is_recognized_without_the_close() {
         "{report}"
     );
 }
+
+#[test]
+fn a_late_copy_of_an_acknowledged_batch_is_not_lost_however_common_its_content() {
+    let mut shop = Shop::running();
+    shop.send(1, &["same"]).acknowledge(10).pause(2000);
+    shop.send(2001, &["same"]).acknowledge(11).pause(2000);
+    shop.send(1, &["same"]).time_out().go_on(12).assert_healthy("8 sent");
+}
