@@ -1,4 +1,4 @@
-//! The balance of the ledger, and what the capture shows of the logs and the producers in it.
+//! What the capture shows of the logs and the producers in the ledger.
 
 use foldhash::HashMap;
 use kraft_protocol::util::{Endpoint, Name, PduId};

@@ -71,7 +71,7 @@ fn record_proven(duplicates: &TopicRemainder, further: u64, out: &mut Finalizer)
     } else {
         "Check whether the consumers tolerate duplicates. kraftshark records --outcome duplicated prints the records"
     };
-    let cause = cause(duplicates).filter(|_| !was_acknowledged);
+    let cause = if was_acknowledged { None } else { cause(duplicates) };
     let complete = |failure: Failure| {
         let failure = failure.saying(text.clone(), remedy);
         failure.given(Circumstance::MayBeIntended).remainder()

@@ -125,7 +125,9 @@ impl<'a> Loss<'a> {
         let text = self.describe(only_error.and_then(|cause| cause.finding.text.value("why")));
         let failure_of = |responses: &Occurrences<PduRef>| {
             let mut failure = self.failure(*responses, text.clone());
-            failure.earlier_cause = best.filter(|_| self.is_final()).map(|cause| cause.id);
+            if self.is_final() {
+                failure.earlier_cause = best.map(|cause| cause.id);
+            }
             failure
         };
         for responses in earlier {

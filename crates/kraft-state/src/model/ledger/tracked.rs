@@ -109,7 +109,11 @@ impl TrackedRecords {
             .is_some_and(|error| retry_kind(error, 1) != RetryKind::Usual);
         let is_comparable = last.digest.content.is_some() || !is_sequence_free;
         // A producer that knows of no failure gives equal content to a new record.
-        let loose = key_of(last, Likeness::Loose).filter(|_| is_comparable && !last.is_plain_success());
+        let loose = if is_comparable && !last.is_plain_success() {
+            key_of(last, Likeness::Loose)
+        } else {
+            None
+        };
         record.keys = [key_of(last, Likeness::Exact), loose];
         self.awaited.extend(record.keys.iter().flatten().map(|key| (*key, id)));
     }

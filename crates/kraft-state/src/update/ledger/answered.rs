@@ -1,7 +1,8 @@
 //! Enters a Produce response. [`appended`](super::appended) has the acknowledgments.
 
 use super::appended::{Acknowledged, on_acknowledged};
-use super::following::{doubt, enforce_limit, has_unusual_content, leave_unanswered, track, update_attempts};
+use super::following::{doubt, enforce_limit, track, update_attempts};
+use super::unanswered::{has_unusual_content, leave_unanswered};
 use crate::facts::retries::{is_from_non_leader, is_known_duplicate, may_follow_append};
 use crate::facts::{Facts, PartitionEntry};
 use crate::model::ledger::Ledger;

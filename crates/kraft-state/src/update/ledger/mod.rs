@@ -5,8 +5,10 @@ mod appended;
 mod fetched;
 mod following;
 mod groups;
+mod originals;
 mod placement;
 mod sent;
+mod unanswered;
 
 pub(super) use self::answered::on_produce_response;
 pub(super) use self::fetched::{on_fetch_response, on_watermark};

@@ -4,7 +4,8 @@ use kraft_protocol::decode::records::{BatchHeader, Decompression, RecordDigest, 
 use kraft_protocol::util::{ConnectionId, Endpoint, Name, PduRef};
 use kraft_protocol::views::ProduceRequest;
 
-use super::following::{enforce_limit, stop_following, track, track_left_behind, track_overdue, update_attempts};
+use super::following::{enforce_limit, track, update_attempts};
+use super::unanswered::{stop_following, track_left_behind, track_overdue};
 use crate::facts::produce::has_transactional_id;
 use crate::facts::{ClientKey, PartitionEntry, TopicPartition};
 use crate::model::ledger::Ledger;
