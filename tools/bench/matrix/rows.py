@@ -119,6 +119,8 @@ def selections() -> Iterator[Row]:
     for options in ["--list", "--key none"]:
         command = kraftshark("records --schemas {schemas} " + options)
         yield Row("avro", f"records --schemas {options}", command, with_schemas)
+    for load in ["json", "broker"]:
+        yield command_row(load, "records --outcome lost", everything)
     yield command_row("json", "records --key-type long --key 42", everything)
     yield command_row("broker", "--since 10s --until=-10s", REPORT | EDITCAP)
 

@@ -64,13 +64,18 @@ fn a_request_that_only_gets_a_reset_causes_no_duplicate() {
 
 #[test]
 fn a_late_produce_response_proves_an_append_but_no_log_end() {
-    let scene = |closer| {
+    let scene = |closer, is_sent_first: bool| {
         let mut scenario = Scenario::new();
         scenario.client_id = "shop";
+        if !is_sent_first {
+            append(&mut scenario, 50);
+        }
         let connection = scenario.connect_to(HOST_2, CONTROLLER_2);
         scenario.request(connection, 9, &produce_request());
         scenario.close(connection, closer);
-        append(&mut scenario, 50);
+        if is_sent_first {
+            append(&mut scenario, 50);
+        }
         scenario.pause(10_000);
         let partition = PartitionProduceResponse::default().with_base_offset(20);
         let topic = TopicProduceResponse::default()
@@ -81,9 +86,10 @@ fn a_late_produce_response_proves_an_append_but_no_log_end() {
         scenario.request(retry, 9, &produce_request());
         scenario
     };
+    assert!(has_rule(&scene(SERVER, false), "log_truncated"));
     // The request with the lower offset was sent first, so it may have been appended first.
-    assert!(!has_rule(&scene(SERVER), "log_truncated"));
-    let late = scene(CLIENT);
+    assert!(!has_rule(&scene(SERVER, true), "log_truncated"));
+    let late = scene(CLIENT, true);
     assert!(!has_rule(&late, "log_truncated"));
     assert!(has_rule(&late, "retry_without_idempotence"));
     assert_eq!(first_cell(&late, "producers", "Acked"), "1");

@@ -8,6 +8,7 @@ use kraft_testing::recordings::{only_alarm, read_capture, report_of_recording};
 use kraft_testing::reports::report;
 use kraft_testing::scenario::{CONTROLLER, CONTROLLER_2};
 use kraft_testing::scenes::ledger::{NOT_LEADER, Shop, TIMED_OUT, TOO_FEW_REPLICAS};
+use kraft_testing::wire::with_size_prefix;
 
 /// A record gets no response. The next one gets this offset, where 10 would have been its own.
 pub(super) fn unanswered_before(offset: i64) -> Shop {
@@ -66,6 +67,32 @@ fn a_fetch_shows_that_a_record_is_written_although_its_bytes_differ() {
         shop.send(1, &["a"]).reject(TIMED_OUT);
         Consumer::join(&mut shop.scenario, 1).fetch(10, fetched, 11).commit(11);
         shop.go_on(20).assert_healthy("7 sent");
+    }
+}
+
+#[test]
+fn a_fetch_in_the_current_format_shows_that_a_message_of_an_old_one_is_written() {
+    const CREATED_AT: i64 = 1_600_000_000_000;
+
+    let without_key = |magic: u8| {
+        let timestamp = CREATED_AT.to_be_bytes();
+        let timestamp = &timestamp[..8 * usize::from(magic)];
+        let checked = [&[magic, 0], timestamp, &[0xff; 4], &with_size_prefix(b"a")].concat();
+        let message = [&crc32fast::hash(&checked).to_be_bytes()[..], &checked].concat();
+        [vec![0; 8], with_size_prefix(message)].concat()
+    };
+    for (magic, timestamp) in [(0, -1), (1, CREATED_AT)] {
+        let counts_after = |value: &[u8]| {
+            let mut shop = Shop::running();
+            shop.send_bytes(without_key(magic)).reject(TIMED_OUT);
+            let converted = batch_at_time(timestamp, 10, 0, 1, &record(0, value));
+            Consumer::join(&mut shop.scenario, 1)
+                .fetch(10, converted, 11)
+                .commit(11);
+            shop.go_on(20).counts()
+        };
+        assert_eq!(counts_after(b"a"), "7 sent", "format {magic}");
+        assert_eq!(counts_after(b"b"), "7 sent, 1 unknown", "format {magic}");
     }
 }
 
