@@ -121,6 +121,9 @@ pub struct Entry {
     /// reports do not list such an entry.
     #[serde(default)]
     pub redundant: bool,
+    /// Whether this related entry is no consequence of its parent, but its likely cause. It is less serious than the parent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub culprit: bool,
     /// The entries that likely follow from this one.
     pub related: Vec<Entry>,
 }
@@ -316,25 +319,26 @@ impl<'a> EntryBuilder<'a> {
         listed.iter().map(with_related).collect()
     }
 
-    /// The entries that are folded under a `culprit`. Their remedies are left empty, because the culprit has the
-    /// remedy. Only damage with a proven cause of its own needs another one.
-    fn related_entries(&self, groups: &[EntryGroup], culprit: &JudgedEpisode) -> Vec<Entry> {
-        let mut told_servers = HashSet::from_iter([culprit.server()]);
-        let mut told_errors = HashSet::from_iter([(culprit.episode.failure.attributes.error, culprit.server())]);
+    /// The entries that are folded under a `parent`. The remedies of its consequences are left empty, because the parent has
+    /// the remedy. Only damage with a proven cause of its own needs another one.
+    fn related_entries(&self, groups: &[EntryGroup], parent: &JudgedEpisode) -> Vec<Entry> {
+        let mut told_servers = HashSet::from_iter([parent.server()]);
+        let mut told_errors = HashSet::from_iter([(parent.episode.failure.attributes.error, parent.server())]);
         let mut entries = Vec::new();
         for group in groups {
             let main = group.main();
-            let is_restatement = main.headline.finding.text.wording() == culprit.headline.finding.text.wording()
-                || group.members.iter().all(|member| member.restates(culprit));
+            let is_restatement = main.headline.finding.text.wording() == parent.headline.finding.text.wording()
+                || group.members.iter().all(|member| member.restates(parent));
             let error = main.episode.failure.attributes.error;
             let persists = main.status == Status::Problem && error.is_some();
             // A waiting client is only worth a line for a further server that hangs, or for an error that persists.
             let is_news = (main.is_outage() && told_servers.insert(main.server()))
                 || (persists && told_errors.insert((error, main.server())));
             let mut entry = self.entry(group);
-            entry.redundant = is_restatement || (main.is_waiting_client() && !is_news && !main.is_damage());
+            let is_bare_wait = main.is_waiting_client() && !is_news && !main.is_damage() && !entry.culprit;
+            entry.redundant = is_restatement || is_bare_wait;
             let has_own_cause = entry.cause.as_ref().is_some_and(|it| it.certainty == Certainty::Proven);
-            if !(entry.damage && has_own_cause) {
+            if !(entry.culprit || (entry.damage && has_own_cause)) {
                 entry.remedy = RedactableText::default();
                 entry.generic_remedy.clear();
             }
@@ -399,6 +403,7 @@ impl<'a> EntryBuilder<'a> {
             proof_filter: filter::of_first_frames([tally.first.frame, tally.last.frame]),
             proof_filter_in_files: Vec::new(),
             redundant: false,
+            culprit: group.is_culprit,
             related: Vec::new(),
         }
     }

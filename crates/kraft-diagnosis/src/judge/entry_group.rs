@@ -19,8 +19,10 @@ use crate::vocabulary::sentence::Certainty;
 pub struct EntryGroup<'a> {
     /// The problems with the same cause or symptom, beginning with the [main](EntryGroup::main) one. Never empty.
     pub members: Vec<&'a JudgedEpisode>,
-    /// The entries that likely follow from this one.
+    /// The entries that likely follow from this one, or that are its [culprit](EntryGroup::is_culprit).
     pub related: Vec<EntryGroup<'a>>,
+    /// Whether this is a related entry from which its parent likely follows. It is less serious than the parent.
+    pub is_culprit: bool,
     /// The position in its section of the whole report, from 1; `None` if it is in no section.
     pub number: Option<u32>,
     /// The times at which the fault has shown, in order. Never empty.
@@ -51,6 +53,7 @@ impl<'a> EntryGroup<'a> {
         let mut group = EntryGroup {
             members,
             related: Vec::new(),
+            is_culprit: false,
             number: None,
             periods: Vec::new(),
         };
@@ -61,13 +64,27 @@ impl<'a> EntryGroup<'a> {
     /// Makes one entry of the incidents with the same words, and likewise of their related entries.
     pub(crate) fn join(incidents: Vec<EntryGroup<'a>>) -> EntryGroup<'a> {
         let mut members = Vec::new();
-        let mut related = Vec::new();
+        let mut culprits = Vec::new();
+        let mut victims = Vec::new();
         for incident in incidents {
             members.extend(incident.members);
-            related.extend(incident.related.into_iter().flat_map(|victim| victim.members));
+            for related in incident.related {
+                let side = if related.is_culprit {
+                    &mut culprits
+                } else {
+                    &mut victims
+                };
+                side.extend(related.members);
+            }
         }
         let mut entry = EntryGroup::new(members);
-        entry.related = group_by_cause(related).into_iter().map(EntryGroup::new).collect();
+        for (problems, is_culprit) in [(culprits, true), (victims, false)] {
+            let to_group = |members| EntryGroup {
+                is_culprit,
+                ..EntryGroup::new(members)
+            };
+            entry.related.extend(group_by_cause(problems).into_iter().map(to_group));
+        }
         entry
     }
 

@@ -53,12 +53,19 @@ pub fn incidents<'a>(judged: &'a JudgedCapture, state: &State) -> Vec<Incident<'
         // At equal rank, a delay between nodes comes first: it holds up their clients, and not the other way round.
         let is_foldable = main.status <= Status::Warning;
         let rank = is_foldable.then(|| (order(main), !holds_up_node(main, state)));
-        (main.status.section(), rank, main.headline.occurrences.first.frame)
+        // Records may come to harm through a fault that is itself only a warning.
+        let status = if main.is_remainder() && main.is_consequence() {
+            Status::Warning
+        } else {
+            main.status
+        };
+        (status.section(), rank, main.headline.occurrences.first.frame)
     });
 
     let mut incidents = fold(pieces, state);
     for incident in &mut incidents {
         incident.lead_with_earliest();
+        incident.lead_with_worst();
         incident.take_in_victims();
     }
     incidents
@@ -294,7 +301,7 @@ impl<'a> Incident<'a> {
             return;
         }
         let began = self.group.span().first.time;
-        let is_earlier = |victim: &&mut Incident| {
+        let is_earlier = |victim: &Incident| {
             let rival = victim.group.main();
             let lead = began - victim.group.span().first.time;
             let is_cause = rival.headline.finding.certainty() != Certainty::Symptom
@@ -307,10 +314,26 @@ impl<'a> Incident<'a> {
             };
             is_clear && rival.status == main.status
         };
-        if let Some(earlier) = self.victims.iter_mut().find(is_earlier) {
-            std::mem::swap(&mut self.group, &mut earlier.group);
-            std::mem::swap(&mut self.wording, &mut earlier.wording);
+        if let Some(index) = self.victims.iter().position(is_earlier) {
+            self.swap_with_victim(index);
         }
+    }
+
+    /// If a victim is a problem and the culprit is not, swaps them.
+    fn lead_with_worst(&mut self) {
+        let is_problem = |incident: &Incident| incident.group.main().status == Status::Problem;
+        if !is_problem(self)
+            && let Some(index) = self.victims.iter().position(is_problem)
+        {
+            self.group.is_culprit = true;
+            self.swap_with_victim(index);
+        }
+    }
+
+    fn swap_with_victim(&mut self, index: usize) {
+        let victim = &mut self.victims[index];
+        std::mem::swap(&mut self.group, &mut victim.group);
+        std::mem::swap(&mut self.wording, &mut victim.wording);
     }
 
     /// Turns the victims into related entries. Slow servers wait for each other, and their clients cannot tell which one

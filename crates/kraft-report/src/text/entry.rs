@@ -62,7 +62,7 @@ impl Entry {
     }
 
     /// The lines below the title that have content. Beyond `max_related`, related entries are only counted, and `more` says
-    /// where they are. Damage is always shown, and a [generic remedy](Entry::generic_remedy) only if the text `is_verbose`.
+    /// where they are. Damage and a culprit are always shown, and a [generic remedy](Entry::generic_remedy) only if the text `is_verbose`.
     pub(crate) fn lines(
         &self,
         time_format: TimeFormat,
@@ -78,7 +78,7 @@ impl Entry {
         let mut omitted = 0;
         let telling = self.related.iter().filter(|related| !related.redundant);
         for (index, related) in telling.enumerate() {
-            if index < max_related || related.damage {
+            if index < max_related || related.damage || related.culprit {
                 lines.push((Label::Related, related.related_line(time_format)));
             } else {
                 omitted += 1;

@@ -9,7 +9,8 @@ use crate::{Component, Failure, FailureSink, Finalizer, Persistence, measured, r
 rules! {
     /// Fires when a response of the leader shows that acknowledged records are still above the high watermark after 20 s.
     /// That takes `acks=1`, and a partition whose ISR is below `min.insync.replicas` or has a follower that hangs.
-    problem RECORDS_NOT_VISIBLE = "records_not_visible", "Acknowledged records do not become visible to consumers";
+    problem RECORDS_NOT_VISIBLE = "records_not_visible", "Acknowledged records do not become visible to consumers",
+        consequence;
 }
 
 /// Adds the partitions whose high watermark has not followed their acknowledgments.
@@ -27,13 +28,14 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         );
         let remedy = "Check the ISR of the partition against min.insync.replicas, and bring back the missing replicas. With \
             acks=all, the producer would get an error";
-        let failure = Failure::new(&RECORDS_NOT_VISIBLE, invisible.until)
+        let mut failure = Failure::new(&RECORDS_NOT_VISIBLE, invisible.until)
             .since(invisible.since)
             .shown_by(invisible.since, "The leader acknowledges the first of the records")
             .shown_by(invisible.until, "The high watermark is still below them")
             .saying(text, remedy)
             .of_client(invisible.client)
             .lasting(Persistence::Damage);
+        failure.attributes.server = Some(invisible.server);
         out.failure(Component::Partition(target), failure.remainder());
     }
 }

@@ -34,6 +34,8 @@ pub struct InvisibleRecords {
     pub until: PduRef,
     /// The producer of the last record.
     pub client: ClientKey,
+    /// The leader.
+    pub server: Endpoint,
 }
 
 impl KnownLog {
@@ -78,6 +80,7 @@ impl KnownLog {
             since,
             until: sample.response,
             client: self.last.client,
+            server: sample.server,
         });
         Some(InvisibleRecords {
             records: earlier.records + self.offsets.count_from(sample.offset.max(earlier.end)),
