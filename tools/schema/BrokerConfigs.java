@@ -3,19 +3,31 @@ import java.lang.reflect.Modifier;
 import java.util.List;
 import org.apache.kafka.common.config.ConfigDef;
 
-/** Prints the name and the type of each broker config that the Kafka on the class path defines, including internal ones. */
+/** Prints the owner, the name and the type of each config that the Kafka on the class path defines, including internal ones. */
 public class BrokerConfigs {
     /** The classes whose definitions KafkaConfig.configType consults. Kafka has moved them from Scala to Java over time. */
-    static final List<String> CLASSES = List.of(
+    static final List<String> OF_BROKERS = List.of(
         "kafka.server.KafkaConfig$",
         "kafka.server.DynamicConfig$Broker$",
         "org.apache.kafka.server.config.AbstractKafkaConfig",
         "org.apache.kafka.server.config.DynamicConfig$Broker");
 
+    /** The classes that define the configs of topics, groups and client metrics. */
+    static final List<String> OF_OTHERS = List.of(
+        "kafka.log.LogConfig$",
+        "org.apache.kafka.storage.internals.log.LogConfig",
+        "org.apache.kafka.coordinator.group.GroupConfig",
+        "org.apache.kafka.server.metrics.ClientMetricsConfigs");
+
     public static void main(String[] arguments) throws ReflectiveOperationException {
-        for (String name : CLASSES) {
+        printClasses("broker", OF_BROKERS);
+        printClasses("other", OF_OTHERS);
+    }
+
+    static void printClasses(String owner, List<String> classes) throws ReflectiveOperationException {
+        for (String name : classes) {
             try {
-                printDefinitions(Class.forName(name));
+                printDefinitions(owner, Class.forName(name));
             } catch (ClassNotFoundException notInThisRelease) {
                 continue;
             }
@@ -23,14 +35,14 @@ public class BrokerConfigs {
     }
 
     /** Prints the static fields of type ConfigDef. Scala 2.13 also compiles the values of an object to static fields. */
-    static void printDefinitions(Class<?> owner) throws ReflectiveOperationException {
-        for (Field field : owner.getDeclaredFields()) {
-            if (field.getType() != ConfigDef.class || !Modifier.isStatic(field.getModifiers())) {
+    static void printDefinitions(String owner, Class<?> type) throws ReflectiveOperationException {
+        for (Field field : type.getDeclaredFields()) {
+            if (!ConfigDef.class.isAssignableFrom(field.getType()) || !Modifier.isStatic(field.getModifiers())) {
                 continue;
             }
             field.setAccessible(true);
             for (ConfigDef.ConfigKey key : ((ConfigDef) field.get(null)).configKeys().values()) {
-                System.out.println(key.name + " " + key.type);
+                System.out.println(owner + " " + key.name + " " + key.type);
             }
         }
     }

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Writes crates/kraft-protocol/src/schema/broker_configs.txt: the broker configs that Kafka defines with another type than PASSWORD.
+"""Writes the configs that Kafka defines with another type than PASSWORD, into crates/kraft-protocol/src/schema: those of brokers
+to broker_configs.txt, and those of topics, groups and client metrics to other_configs.txt.
 
 usage: broker_configs.py
 
-The plugin shows the value of a broker config only if its name is in that file. The program needs Maven and JDK 25 or newer.
+The plugin shows the text of a config only if its name is in these files. The program needs Maven and JDK 25 or newer.
 It asks each release in RELEASES for its definitions. A name that is a password in any of them is left out.
 """
 import subprocess
@@ -12,11 +13,18 @@ import tempfile
 from pathlib import Path
 
 RELEASES = "3.3.2 3.4.1 3.5.2 3.6.2 3.7.2 3.8.1 3.9.2 4.0.1 4.1.1 4.2.1 4.3.0 4.4.0".split()
-# One name from each of Kafka's two sets of definitions. If one is missing, BrokerConfigs.java needs another class.
-EXPECTED = {"log.dirs", "leader.replication.throttled.rate"}
+# One name from each of Kafka's sets of definitions, with the first release that has it. If one is missing, BrokerConfigs.java
+# needs another class.
+EXPECTED = {
+    ("broker", "log.dirs"): "3.3",
+    ("broker", "leader.replication.throttled.rate"): "3.3",
+    ("other", "cleanup.policy"): "3.3",
+    ("other", "interval.ms"): "3.7",
+    ("other", "consumer.session.timeout.ms"): "4.0",
+}
 
 FOLDER = Path(__file__).resolve().parent
-OUTPUT = FOLDER / "../../crates/kraft-protocol/src/schema/broker_configs.txt"
+OUTPUT = FOLDER / "../../crates/kraft-protocol/src/schema"
 POM = """\
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -33,20 +41,24 @@ def main():
     passwords = set()
     for release in RELEASES:
         types = config_types(release)
-        if missing := EXPECTED - types.keys():
+        if missing := {key[1] for key, first in EXPECTED.items() if release >= first and key not in types}:
             sys.exit(f"Kafka {release}: the definition of {', '.join(sorted(missing))} was not found")
         print(f"Kafka {release}: {len(types)} configs", flush=True)
         names.update(types)
-        passwords.update(name for name in types if types[name] == "PASSWORD")
-    OUTPUT.write_text("".join(f"{name}\n" for name in sorted(names - passwords)))
-    print(f"{len(names - passwords)} names written. Left out: {', '.join(sorted(passwords))}")
+        passwords.update(name for (_, name), kind in types.items() if kind == "PASSWORD")
+    of_brokers = {name for owner, name in names if owner == "broker"} - passwords
+    of_others = {name for owner, name in names if owner == "other"} - passwords - of_brokers
+    for file, plain in ("broker_configs.txt", of_brokers), ("other_configs.txt", of_others):
+        (OUTPUT / file).write_text("".join(f"{name}\n" for name in sorted(plain)))
+        print(f"{file}: {len(plain)} names")
+    print(f"Left out: {', '.join(sorted(passwords))}")
 
 
 def config_types(release):
-    """The type of each broker config of a release, by name."""
+    """The type of each config of a release, by its owner ("broker" or "other") and its name."""
     command = ["java", "-cp", class_path(release), FOLDER / "BrokerConfigs.java"]
     output = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
-    return dict(line.split() for line in output.splitlines())
+    return {(owner, name): kind for owner, name, kind in map(str.split, output.splitlines())}
 
 
 def class_path(release):

@@ -2,7 +2,7 @@
 //! all other secrets.
 
 use crate::bytes::{FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
-use crate::schema::{self, FieldStyle, MessageSpec, configs, values};
+use crate::schema::{self, FieldStyle, FilterId, MessageSpec, configs, values};
 
 /// The field of a config that marks it as secret, unless it is false.
 const IS_SENSITIVE: &str = "IsSensitive";
@@ -11,7 +11,7 @@ const CONFIG_TYPE: &str = "ConfigType";
 /// The field that says whether the configs after it are those of a broker, a topic or something else.
 const RESOURCE_TYPE: &str = "ResourceType";
 
-/// Hides the values of secret configs: those with a [sensitive](configs::is_sensitive) name, and those that the message
+/// Hides the values of secret configs: those that are [sensitive](configs::is_sensitive), and those that the message
 /// marks as sensitive. A name or value that [contains a secret](configs::contains_secret) is hidden, too.
 /// The events of the message start at `first_event` and refer to `pdu`.
 ///
@@ -54,16 +54,27 @@ pub(super) fn hide_sensitive_configs(tape: &mut Tape, first_event: usize, versio
                 value: FieldValue::Text { prefix },
             } if is_config_value(field) => {
                 let name = preceding_name(&events[first_event..position], pdu);
-                if position < sensitive_end
-                    || name.is_none_or(|name| configs::is_sensitive(resource_type, name))
-                    || configs::contains_secret(payload(pdu, at, len, prefix), name)
-                {
+                let value = payload(pdu, at, len, prefix);
+                let is_sensitive = |name| {
+                    if is_client_tag(field) {
+                        configs::suggests_secret(name)
+                    } else {
+                        configs::is_sensitive(resource_type, name, value)
+                    }
+                };
+                if position < sensitive_end || name.is_none_or(is_sensitive) || configs::contains_secret(value, name) {
                     tape.hide(position);
                 }
             }
             _ => {}
         }
     }
+}
+
+/// Whether a field has the value of a `client.tag.*` of Kafka Streams. Kafka defines these for any name.
+fn is_client_tag(field: FieldId) -> bool {
+    const VALUE: FilterId = FilterId::named("kraft.client_tag.value");
+    schema::field(field).is_some_and(|field| field.filter == Some(VALUE))
 }
 
 /// Hides the strings of a damaged message that have swallowed other fields, because a length before them is wrong. The

@@ -1,4 +1,4 @@
-//! Tells from the name of a config whether its value may be shown.
+//! Tells whether the value of a config may be shown.
 
 use std::sync::LazyLock;
 
@@ -16,35 +16,45 @@ pub(crate) const BROKER_CONFIGS: &str = include_str!("broker_configs.txt");
 static PLAIN_BROKER_CONFIGS: LazyLock<HashSet<&[u8]>> =
     LazyLock::new(|| BROKER_CONFIGS.lines().map(str::as_bytes).collect());
 
-/// The configs of topics, groups and client metrics whose values are neither numbers nor booleans (Kafka's `LogConfig`,
-/// `GroupConfig` and `ClientMetricsConfigs`).
-const OTHER_TEXT_CONFIGS: [&[u8]; 10] = [
-    b"cleanup.policy",
-    b"compression.type",
-    b"follower.replication.throttled.replicas",
-    b"leader.replication.throttled.replicas",
-    b"message.format.version",
-    b"message.timestamp.type",
-    b"share.auto.offset.reset",
-    b"share.isolation.level",
-    b"match",
-    b"metrics",
-];
+/// The further configs that Kafka defines for topics, groups and client metrics. The same program writes the file.
+pub(crate) const OTHER_CONFIGS: &str = include_str!("other_configs.txt");
 
-/// Whether Kafka defines a config with this name that is no secret. Some whose values are numbers or booleans are not known.
+/// The lines of [`OTHER_CONFIGS`].
+static PLAIN_OTHER_CONFIGS: LazyLock<HashSet<&[u8]>> =
+    LazyLock::new(|| OTHER_CONFIGS.lines().map(str::as_bytes).collect());
+
+/// Whether Kafka defines a config with this name that is no secret.
 pub(crate) fn is_known_and_plain(name: &[u8]) -> bool {
-    PLAIN_BROKER_CONFIGS.contains(without_listener_prefix(name)) || OTHER_TEXT_CONFIGS.contains(&name)
+    PLAIN_OTHER_CONFIGS.contains(name) || is_plain_broker_config(name)
+}
+
+fn is_plain_broker_config(name: &[u8]) -> bool {
+    PLAIN_BROKER_CONFIGS.contains(without_listener_prefix(name))
+}
+
+/// Whether the value of a config is a decimal number, such as `-1` or `0.5`.
+pub(crate) fn is_number(value: &[u8]) -> bool {
+    let is_finite = |text: &str| text.parse::<f64>().is_ok_and(f64::is_finite);
+    std::str::from_utf8(value).is_ok_and(is_finite)
+}
+
+/// Whether the value of a config is `true` or `false`.
+pub(crate) fn is_boolean(value: &[u8]) -> bool {
+    value.eq_ignore_ascii_case(b"true") || value.eq_ignore_ascii_case(b"false")
 }
 
 /// Whether the value of a config may be secret. `resource_type` is `None` if the message has none, as for a new topic.
 ///
 /// For a broker, this is Kafka's own rule (`KafkaConfig.loggableValue`): an unknown name is sensitive, because plugins
-/// keep their credentials among the configs of the broker.
-pub(crate) fn is_sensitive(resource_type: Option<i64>, name: &[u8]) -> bool {
+/// keep their credentials among the configs of the broker. Elsewhere, an unknown config may have a number or a boolean.
+pub(crate) fn is_sensitive(resource_type: Option<i64>, name: &[u8], value: &[u8]) -> bool {
     match resource_type {
-        Some(BROKER) => !PLAIN_BROKER_CONFIGS.contains(without_listener_prefix(name)),
+        Some(BROKER) => !is_plain_broker_config(name),
         Some(BROKER_LOGGER) => false,
-        _ => suggests_secret(name),
+        _ => {
+            let is_plain = is_known_and_plain(name) || value.is_empty() || is_number(value) || is_boolean(value);
+            !is_plain || suggests_secret(name)
+        }
     }
 }
 
@@ -56,13 +66,13 @@ pub(crate) fn contains_secret(text: &[u8], config: Option<&[u8]>) -> bool {
         || has_login(text, config)
 }
 
-/// Whether a text has a URL that may grant access. In Kafka's own configs, that takes a login or a query, where a signature
-/// may have any name. In a plugin's config, even the path may be the secret, as with a webhook.
+/// Whether a text has a URL that may grant access. In Kafka's broker configs, that takes a login or a query, where a signature
+/// may have any name. In any other config, even the path may be the secret, as with a webhook.
 fn has_private_url(text: &[u8], config: Option<&[u8]>) -> bool {
     let Some(at) = memchr::memmem::find(text, b"://") else {
         return false;
     };
-    !config.is_some_and(is_known_and_plain) || memchr::memchr2(b'@', b'?', &text[at..]).is_some()
+    !config.is_some_and(is_plain_broker_config) || memchr::memchr2(b'@', b'?', &text[at..]).is_some()
 }
 
 /// Whether a text has something like `user:password@host`, `token@host:port`, or Oracle's `user/password@host`. An email
@@ -110,7 +120,7 @@ fn after_first_dot(name: &[u8]) -> Option<&[u8]> {
 }
 
 /// Whether a name looks like that of a secret. Case does not matter, nor which character separates the words.
-fn suggests_secret(name: &[u8]) -> bool {
+pub(crate) fn suggests_secret(name: &[u8]) -> bool {
     /// Parts that count anywhere in a name. Their words may also be joined, as in `connectionString`.
     const PARTS: [&[u8]; 17] = [
         b"password",
@@ -158,6 +168,8 @@ mod tests {
     use super::*;
 
     const TOPIC: i64 = 2;
+    const CLIENT_METRICS: i64 = 16;
+    const GROUP: i64 = 32;
 
     #[test]
     fn only_an_assignment_to_the_name_of_a_secret_counts() {
@@ -237,7 +249,7 @@ mod tests {
             "listener.name.internal.connections.max.reauth.ms",
             "listener.name.internal.oauthbearer.sasl.login.class",
         ] {
-            assert!(!is_sensitive(Some(BROKER), name.as_bytes()), "{name}");
+            assert!(!is_sensitive(Some(BROKER), name.as_bytes(), b"1"), "{name}");
         }
         for name in [
             "ssl.keystore.password",
@@ -252,12 +264,12 @@ mod tests {
             "LOG.DIRS",
             "",
         ] {
-            assert!(is_sensitive(Some(BROKER), name.as_bytes()), "{name}");
+            assert!(is_sensitive(Some(BROKER), name.as_bytes(), b"1"), "{name}");
         }
     }
 
     #[test]
-    fn another_config_is_shown_unless_its_name_suggests_a_secret() {
+    fn a_number_in_another_config_is_shown_unless_its_name_suggests_a_secret() {
         for name in [
             "My.Own.PASSWORD",
             "plain.sasl.jaas.config",
@@ -272,11 +284,29 @@ mod tests {
             "AWS_ACCESS_KEY_ID",
             "db-pwd",
         ] {
-            assert!(is_sensitive(Some(TOPIC), name.as_bytes()), "{name}");
-            assert!(is_sensitive(None, name.as_bytes()), "{name}");
+            assert!(is_sensitive(Some(TOPIC), name.as_bytes(), b"1"), "{name}");
+            assert!(is_sensitive(None, name.as_bytes(), b"1"), "{name}");
         }
         for name in ["segment.bytes", "confluent.key.schema.validation", "plugin.bypass", ""] {
-            assert!(!is_sensitive(Some(TOPIC), name.as_bytes()), "{name}");
+            assert!(!is_sensitive(Some(TOPIC), name.as_bytes(), b"1"), "{name}");
+        }
+    }
+
+    #[test]
+    fn text_is_only_shown_in_a_config_that_kafka_defines() {
+        for resource_type in [Some(TOPIC), Some(GROUP), Some(CLIENT_METRICS), None] {
+            let is_hidden = |name: &str, value: &str| is_sensitive(resource_type, name.as_bytes(), value.as_bytes());
+            for name in ["confluent.license", "http.headers", "Retention.ms", "retention.hours"] {
+                assert!(is_hidden(name, "Zq01") && is_hidden(name, "infinity"), "{name}");
+                assert!(
+                    ["-1", "0.5", "TRUE", ""].iter().all(|value| !is_hidden(name, value)),
+                    "{name}"
+                );
+            }
+            // A synonym of a topic's config has the name of the broker's.
+            for name in ["retention.ms", "share.auto.offset.reset", "match", "log.cleanup.policy"] {
+                assert!(!is_hidden(name, "7d"), "{name}");
+            }
         }
     }
 
@@ -284,7 +314,8 @@ mod tests {
     fn a_log_level_is_shown() {
         assert!(!is_sensitive(
             Some(BROKER_LOGGER),
-            b"kafka.server.DelegationTokenManager"
+            b"kafka.server.DelegationTokenManager",
+            b"DEBUG"
         ));
     }
 }
