@@ -63,13 +63,14 @@ fn check_request(decoded: &DecodedPdu, request: &CheckedPdu, pending: &mut Pendi
         if decoded.dissection.kind == PduKind::SaslToken && !connection.session.sasl_tokens {
             return Some(encoding::bare_token(request));
         }
-        if let Some(violation) = versions::check(request) {
+        let lacks_api = decoded.dissection.is_overwritten && decoded.dissection.body.is_none();
+        if !lacks_api && let Some(violation) = versions::check(request) {
             pending.is_unlisted = true;
             return Some(violation);
         }
     }
     if decoded.dissection.is_malformed {
-        return Some(encoding::malformed(request, first_fatal_fault(decoded.tape)?));
+        return describe_malformed(decoded, request);
     }
 
     let view = complete_body(decoded)?;
@@ -93,9 +94,16 @@ fn check_request(decoded: &DecodedPdu, request: &CheckedPdu, pending: &mut Pendi
     values::check(request, view).or(in_partitions)
 }
 
+fn describe_malformed(decoded: &DecodedPdu, pdu: &CheckedPdu) -> Option<Finding> {
+    if decoded.dissection.is_overwritten {
+        return Some(encoding::overwritten(pdu));
+    }
+    Some(encoding::malformed(pdu, first_fatal_fault(decoded.tape)?))
+}
+
 fn check_response(decoded: &DecodedPdu, response: &CheckedPdu) -> Option<Finding> {
     if decoded.dissection.is_malformed {
-        return Some(encoding::malformed(response, first_fatal_fault(decoded.tape)?));
+        return describe_malformed(decoded, response);
     }
     if decoded.dissection.kind == PduKind::SaslToken {
         return encoding::check_server_token(response, decoded.pdu.length);

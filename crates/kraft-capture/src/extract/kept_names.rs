@@ -3,11 +3,13 @@
 use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_protocol::bytes::{FieldId, StructView, Tape};
 use kraft_protocol::decode::RecordsWanted;
-use kraft_protocol::redact::{Pseudonyms, names_in};
+use kraft_protocol::redact::{MessageCleaner, Pseudonyms, names_in};
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, SASL_AUTHENTICATE_RESPONSE, SASL_HANDSHAKE_REQUEST};
 use kraft_protocol::util::Direction;
 use kraft_report::Narrowing;
+use kraft_state::State;
 
+use super::coordinators::CoordinatorSurvey;
 use crate::dissect::PduObserver;
 
 /// Lets the names stay that the user has selected.
@@ -25,33 +27,59 @@ pub(super) fn keep_selected(names: &Narrowing, pseudonyms: &mut Pseudonyms) {
 
 /// Collects names before anything is replaced. Only a later message shows that the user in a SASL token is not a mistyped
 /// password. And if all names are to stay, a text may quote one before any field has it.
-pub(crate) struct NameCollector(pub(crate) Pseudonyms);
+pub(crate) struct NameCollector {
+    cleaner: MessageCleaner,
+    coordinators: CoordinatorSurvey,
+}
+
+impl NameCollector {
+    pub(crate) fn new(keeps_names: bool) -> NameCollector {
+        let mut cleaner = MessageCleaner::default();
+        if keeps_names {
+            cleaner.pseudonyms.keep_names();
+        }
+        NameCollector {
+            cleaner,
+            coordinators: CoordinatorSurvey::default(),
+        }
+    }
+
+    /// Returns a cleaner that knows the authenticated users, the names that stay, and the topics of coordinators.
+    pub(crate) fn finish(mut self, state: &State) -> MessageCleaner {
+        self.cleaner.partitions = self.coordinators.finish(state);
+        self.cleaner
+    }
+}
 
 impl PduObserver for NameCollector {
     fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         if dissection.is_malformed {
             return;
         }
-        if self.0.keeps_names() {
+        let state = analysis.state();
+        if let Some(body) = dissection.evidence(pdu.captured, tape) {
+            self.coordinators.add(body, state);
+        }
+        let pseudonyms = &mut self.cleaner.pseudonyms;
+        if pseudonyms.keeps_names() {
             for name in names_in(tape, pdu.captured) {
-                self.0.keep(name);
+                pseudonyms.keep(name);
             }
         }
-        let state = analysis.state();
         let session = &state.connection(pdu.connection).session;
         let Some(user) = session.user else { return };
         let user = state.names.bytes(user);
         let user = String::from_utf8_lossy(&user);
-        if session.sasl_turn.is_none() && !self.0.is_authenticated(&user) && is_success(dissection, pdu, tape) {
-            self.0.add_authenticated_user(&user);
+        if session.sasl_turn.is_none() && !pseudonyms.is_authenticated(&user) && is_success(dissection, pdu, tape) {
+            pseudonyms.add_authenticated_user(&user);
         }
     }
 
     fn wanted_records(&self) -> fn() -> RecordsWanted {
-        if self.0.keeps_names() {
-            || RecordsWanted::InternalTopics
+        if self.cleaner.pseudonyms.keeps_names() {
+            || RecordsWanted::MetadataLog
         } else {
-            || RecordsWanted::Nothing
+            || RecordsWanted::Metadata
         }
     }
 }

@@ -7,6 +7,8 @@
 
 mod comparison;
 mod connection_map;
+mod coordinators;
+mod inputs;
 mod kept_names;
 mod lookups;
 mod planner;
@@ -24,6 +26,7 @@ use kraft_analysis::AnalysisOptions;
 use kraft_report::{Entry, Report};
 
 use self::comparison::Comparison;
+pub(crate) use self::inputs::PinnedInputs;
 pub(crate) use self::kept_names::NameCollector;
 pub(crate) use self::planner::ExtractPlanner;
 pub(crate) use self::replay::require_unbroken;
@@ -33,7 +36,6 @@ pub(crate) use self::tee::tee;
 use self::widening::FrameSelector;
 use self::writer::PacketWriter;
 use super::dissect::PduSink;
-use super::merge::CaptureSource;
 use super::packet::Packet;
 use super::pipeline::{Pipeline, ProgressHandler};
 use super::redact::{FrameCleaner, Redactor};
@@ -57,6 +59,9 @@ pub struct Extract {
     pub added_connections: usize,
     /// The number of connections whose TLS secrets were written. They are made up, unless payloads were kept.
     pub connections_with_secrets: usize,
+    /// The names and ids that are in the file because they have only generic words, also if they are on other connections of the
+    /// captures. Empty if names or payloads are kept.
+    pub unchanged_names: BTreeSet<String>,
     /// The SASL users whose real names are in the file.
     pub sasl_users: BTreeSet<String>,
     /// Whether a SASL exchange was written whose user is unknown, as with OAUTHBEARER and GSSAPI.
@@ -89,10 +94,10 @@ impl Extract {
     }
 }
 
-/// Runs all passes. `sources` and `options` are those of `pipeline`.
+/// Runs all passes. `inputs` and `options` are those of `pipeline`.
 pub(crate) fn run(
     mut pipeline: Pipeline<ExtractPlanner>,
-    sources: &[CaptureSource<'static>],
+    inputs: &PinnedInputs,
     options: &AnalysisOptions,
     target: &ExtractTarget,
     on_progress: &mut ProgressHandler,
@@ -110,6 +115,7 @@ pub(crate) fn run(
     let distorted_messages = redactor.as_ref().map_or(0, |redactor| redactor.messages.distorted);
     let mut cleaner = redactor.map(Redactor::finish).transpose()?;
     require_unbroken(first_pass)?;
+    inputs.require_unchanged()?;
     pipeline.times.require_packets()?;
 
     let source = pipeline.report(|planner, analysis| planner.tap.report(analysis));
@@ -121,7 +127,7 @@ pub(crate) fn run(
         source: &source,
         is_redacted: cleaner.is_some(),
         replay: Replay {
-            sources,
+            inputs,
             map,
             fingerprints: &sink.observer.fingerprints,
             times: pipeline.times.count().map(|_| pipeline.times.range.clone()),
@@ -135,15 +141,20 @@ pub(crate) fn run(
     let is_written = |stream| selection.contains(Some(stream));
     let mut sasl_users: BTreeSet<String> = map.sasl_users_of(is_written).flatten().cloned().collect();
     let mut name_map = BTreeMap::new();
+    let mut unchanged_names = BTreeSet::new();
     if let Some(cleaner) = &mut cleaner {
         sasl_users.retain(|user| cleaner.pseudonyms.keeps_user(user));
         name_map = cleaner.pseudonyms.originals();
+        if !cleaner.pseudonyms.keeps_names() {
+            unchanged_names = cleaner.pseudonyms.unchanged_names();
+        }
     }
     Ok(Extract {
         frames,
         connections: map.count_connections(is_written),
         added_connections,
         connections_with_secrets: sink.observer.secrets_of(&selection).len(),
+        unchanged_names,
         sasl_users,
         has_unknown_sasl_user: map.sasl_users_of(is_written).any(BTreeSet::is_empty),
         distorted_messages,

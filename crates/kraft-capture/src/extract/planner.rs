@@ -7,7 +7,7 @@ use foldhash::HashMap;
 use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
-use kraft_protocol::redact::Pseudonyms;
+use kraft_protocol::redact::MessageCleaner;
 use kraft_report::{TappedPdu, UnfilteredTap};
 
 use super::connection_map::ConnectionMap;
@@ -33,13 +33,13 @@ pub(crate) struct ExtractPlanner {
 }
 
 impl ExtractPlanner {
-    /// Without `pseudonyms`, the packets are copied. With them, this fails if no temporary file can be created.
-    pub(crate) fn new(target: &ExtractTarget, mut pseudonyms: Option<Pseudonyms>) -> io::Result<ExtractPlanner> {
-        if let (ExtractTarget::Names(names), Some(pseudonyms)) = (target, &mut pseudonyms) {
-            kept_names::keep_selected(names, pseudonyms);
+    /// Without a `cleaner`, the packets are copied. With one, this fails if no temporary file can be created.
+    pub(crate) fn new(target: &ExtractTarget, mut cleaner: Option<MessageCleaner>) -> io::Result<ExtractPlanner> {
+        if let (ExtractTarget::Names(names), Some(cleaner)) = (target, &mut cleaner) {
+            kept_names::keep_selected(names, &mut cleaner.pseudonyms);
         }
         Ok(ExtractPlanner {
-            redactor: pseudonyms.map(Redactor::new).transpose()?,
+            redactor: cleaner.map(Redactor::new).transpose()?,
             ..ExtractPlanner::default()
         })
     }
@@ -63,7 +63,7 @@ impl PduObserver for ExtractPlanner {
     }
 
     fn wanted_records(&self) -> fn() -> RecordsWanted {
-        || RecordsWanted::InternalTopics
+        || RecordsWanted::MetadataLog
     }
 
     fn redactor(&mut self) -> Option<&mut Redactor> {

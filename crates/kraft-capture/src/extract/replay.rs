@@ -10,10 +10,13 @@ use kraft_protocol::util::{TimeDelta, Timestamp};
 use pcap_file::DataLink;
 
 use super::connection_map::{ConnectionMap, StreamSet};
-use crate::merge::{CaptureSource, MergedCaptures};
+use super::inputs::{PinnedInputs, changed};
+use crate::merge::MergedCaptures;
 use crate::packet::Packet;
-use crate::pipeline::{ProgressHandler, ReaderProgress, describe_unopened_files};
+use crate::pipeline::{ProgressHandler, describe_unopened_files};
+use crate::progress::ReaderProgress;
 use crate::redact::FlowId;
+use crate::source::sources_of;
 
 /// The frames of an extract.
 #[derive(PartialEq)]
@@ -48,7 +51,7 @@ pub(super) fn fingerprint(packet: &Packet) -> u32 {
 
 /// The captures, and what the first pass has learned about their frames.
 pub(super) struct Replay<'a, 'p> {
-    pub(super) sources: &'a [CaptureSource<'static>],
+    pub(super) inputs: &'a PinnedInputs,
     pub(super) map: &'a ConnectionMap,
     /// One for each packet in the selected time.
     pub(super) fingerprints: &'a [u32],
@@ -69,8 +72,8 @@ impl Replay<'_, '_> {
     ) -> io::Result<()> {
         const MIN_SILENCE: TimeDelta = TimeDelta::from_millis(1000);
 
-        let sources = self.sources.iter().map(CaptureSource::again);
-        let mut captures = MergedCaptures::new(sources.collect::<io::Result<_>>()?)?;
+        self.inputs.require_unchanged()?;
+        let mut captures = MergedCaptures::new(sources_of(&self.inputs.files))?;
         let has_ends = matches!(selection, FrameSelection::StreamsAndEnds(_));
         let mut start = None;
         let mut last_selected = None;
@@ -112,7 +115,7 @@ impl Replay<'_, '_> {
 fn explain_difference(captures: &MergedCaptures) -> io::Error {
     match describe_unopened_files(&captures.unopened_files) {
         Some(limit) => io::Error::other(limit.to_string()),
-        None => io::Error::other("A capture has changed while it was read. Copy it first"),
+        None => changed("A capture"),
     }
 }
 

@@ -173,7 +173,7 @@ fn clean_server_names(extension: &mut Fields, pseudonyms: &mut Pseudonyms) -> Op
 fn clean_protocols(extension: &mut Fields, pseudonyms: &mut Pseudonyms) -> Option<()> {
     let mut protocols = extension.vector(2)?;
     loop {
-        protocols.vector(1)?.replace_text(TextKind::Id, pseudonyms);
+        protocols.vector(1)?.replace_text(TextKind::Keyword, pseudonyms);
     }
 }
 

@@ -8,7 +8,7 @@ use kraft_analysis::{Dissection, Pdu};
 use kraft_net::tls::{RECORD_HEADER_LENGTH, starts_with_application_data};
 use kraft_net::{HEADER_TO_CLIENT_ID, RequestLikelihood, SIZE_PREFIX_LENGTH, is_kerberos_token, request_likelihood};
 use kraft_protocol::bytes::Tape;
-use kraft_protocol::redact::{CleanCopy, FILLER, MessageCleaner, Pseudonyms, has_long_tail};
+use kraft_protocol::redact::{CleanCopy, FILLER, MessageCleaner, has_long_tail, sort_lists};
 
 use super::frame::FrameCleaner;
 use super::handshake::{self, UnfinishedMessage};
@@ -66,9 +66,7 @@ pub struct Redactor {
 
 impl Redactor {
     /// Fails if no temporary file can be created.
-    pub(crate) fn new(pseudonyms: Pseudonyms) -> io::Result<Redactor> {
-        let mut messages = MessageCleaner::default();
-        messages.pseudonyms = pseudonyms;
+    pub(crate) fn new(messages: MessageCleaner) -> io::Result<Redactor> {
         Ok(Redactor {
             spool: SpoolWriter::new()?,
             messages,
@@ -101,6 +99,10 @@ impl Redactor {
             let is_misread = dissection.is_malformed || (!is_flexible && has_long_tail(tape));
             self.messages
                 .clean(&mut copy, tape, dissection.sasl_token_field(), is_misread);
+            if let (Some((api, _)), false) = (dissection.api, is_misread) {
+                self.messages.partitions.renumber(&mut copy, tape, api);
+                sort_lists(&mut copy, tape);
+            }
             signatures::keep(&mut copy, &mut self.messages.pseudonyms);
         }
         self.store(place, pdu.length);

@@ -145,30 +145,54 @@ fn a_difference_from_the_source_is_reported() {
     );
 }
 
+/// A capture in which a client sends this many requests.
+fn capture_of(client: &'static str, requests: i32) -> Vec<u8> {
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    for id in 0..requests {
+        writer.send(&mut connection, End::Client, &produce::request(9, id, client, 10));
+    }
+    writer.finish()
+}
+
 #[test]
 fn no_packet_is_written_from_a_capture_that_has_replaced_the_input() {
-    let capture_of = |client: &'static str| {
-        let mut writer = CaptureWriter::new();
-        let mut connection = writer.open(40_000, 9092);
-        writer.send(&mut connection, End::Client, &produce::request(9, 0, client, 10));
-        writer.finish()
-    };
-    let path = write_capture("extract-replaced", &capture_of("first"));
-    let next = path.with_file_name("next.pcap");
-    fs::write(&next, capture_of("other")).expect("the folder is writable");
-    let reader = Reader::new().file(&path).keep_payloads().on_progress(|_| {
-        if next.exists() {
-            fs::rename(&next, &path).expect("the folder is writable");
+    for (keeps_payloads, is_in_place) in [(true, false), (false, false), (false, true)] {
+        let path = write_capture("extract-replaced", &capture_of("first", 1));
+        let next = path.with_file_name("next.pcap");
+        fs::write(&next, capture_of("other", 2)).expect("the folder is writable");
+        let mut reader = Reader::new().file(&path).keep_names().on_progress(|_| {
+            if next.exists() && is_in_place {
+                fs::copy(&next, &path).expect("the folder is writable");
+            } else if next.exists() {
+                fs::rename(&next, &path).expect("the folder is writable");
+            }
+            ControlFlow::Continue(())
+        });
+        if keeps_payloads {
+            reader = reader.keep_payloads();
         }
+
+        let mut out = Vec::new();
+        let error = reader
+            .extract(&ExtractTarget::All, &mut out)
+            .expect_err("the input has changed");
+        assert!(error.to_string().contains("has changed"), "{error}");
+        assert!(!String::from_utf8_lossy(&out).contains("other"));
+    }
+}
+
+#[test]
+fn the_extract_of_a_file_that_grows_ends_where_that_ended_at_the_start() {
+    let path = write_capture("extract-growing", &capture_of("first", 1));
+    let mut requests = 1;
+    let reader = Reader::new().file(&path).on_progress(|_| {
+        requests += 1;
+        fs::write(&path, capture_of("first", requests)).expect("the folder is writable");
         ControlFlow::Continue(())
     });
-
-    let mut out = Vec::new();
-    let error = reader
-        .extract(&of_client("first"), &mut out)
-        .expect_err("the input has changed");
-    assert!(error.to_string().contains("has changed"), "{error}");
-    assert!(!String::from_utf8_lossy(&out).contains("other"));
+    let extract = reader.extract(&ExtractTarget::All, Vec::new());
+    assert_eq!(extract.expect("it has only grown").source.capture.messages, 1);
 }
 
 #[test]

@@ -252,6 +252,8 @@ pub enum BatchDefect {
     NullHeaderKey,
     /// A fetched batch starts before the end of the previous one.
     Overlap,
+    /// A record is only filler, with which an extract replaces one that is malformed.
+    Overwritten,
 }
 
 impl fmt::Display for BatchDefect {
@@ -294,6 +296,9 @@ impl fmt::Display for BatchDefect {
                 write!(f, "a record length, record count or header count is negative ({size})")
             }
             BatchDefect::NullHeaderKey => f.write_str("a record header has a null key"),
+            BatchDefect::Overwritten => {
+                f.write_str("a record is malformed, but the details were overwritten in this extract")
+            }
             BatchDefect::Overlap => f.write_str("the base offset lies before the end of the previous batch"),
         }
     }

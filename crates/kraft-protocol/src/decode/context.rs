@@ -91,6 +91,8 @@ pub enum RecordsWanted {
     Faults,
     /// Both `Faults` and `Coordinators`.
     FaultsAndCoordinators,
+    /// All records in the metadata log.
+    MetadataLog,
     /// All records in the metadata log and in the topics of coordinators.
     InternalTopics,
     /// All records.
@@ -112,8 +114,10 @@ impl RecordsWanted {
     /// The records that are wanted of a topic that belongs to no coordinator.
     pub(super) fn in_other_topic(self, is_metadata_log: bool) -> RecordsWanted {
         match self {
-            RecordsWanted::InternalTopics if is_metadata_log => RecordsWanted::All,
-            RecordsWanted::Coordinators | RecordsWanted::InternalTopics => RecordsWanted::Metadata,
+            RecordsWanted::MetadataLog | RecordsWanted::InternalTopics if is_metadata_log => RecordsWanted::All,
+            RecordsWanted::Coordinators | RecordsWanted::MetadataLog | RecordsWanted::InternalTopics => {
+                RecordsWanted::Metadata
+            }
             RecordsWanted::FaultsAndCoordinators => RecordsWanted::Faults,
             other => other,
         }

@@ -28,5 +28,7 @@ pub use message::{
     CONSUMER_PROTOCOL_TYPE, METADATA_TOPIC, METADATA_TOPIC_ID, add_undecoded, check_batches, decode,
     decode_with_context,
 };
-pub use part::{decode_consumer_part, decode_lone_batches, decode_lone_record, decode_part_length};
+pub use part::{
+    coordinator_topic_of, decode_consumer_part, decode_lone_batches, decode_lone_record, decode_part_length,
+};
 pub use pdu::{DecodedBody, decode_header_and_body, decode_size_prefix};

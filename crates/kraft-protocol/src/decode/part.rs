@@ -10,7 +10,7 @@ use super::records::{
 };
 use crate::bytes::{ByteReader, Fault, FieldId, FieldValue, Tape, TapeEvent};
 use crate::schema::messages::VERSIONED;
-use crate::schema::{MessageSpec, header};
+use crate::schema::{CoordinatorTopic, MessageSpec, header};
 
 const METADATA: MetadataRecognizer = MetadataRecognizer {
     decode_message: decode_with_context,
@@ -116,4 +116,14 @@ pub fn decode_consumer_part(message: &'static MessageSpec, mut reader: ByteReade
 fn unread_bytes(message: &'static MessageSpec, version: i16, mut reader: ByteReader) -> Option<u32> {
     decode(message, version, &mut reader, &mut Tape::new()).ok()?;
     Some(reader.remaining())
+}
+
+/// The coordinator's topic whose records are in these batches; `None` if they have others. `scratch` may be any tape.
+pub fn coordinator_topic_of(batches: &[u8], scratch: &mut Tape) -> Option<CoordinatorTopic> {
+    scratch.begin_message(batches.len());
+    let mut decoder = CoordinatorDecoder {
+        tape: scratch,
+        decode_message: decode_with_context,
+    };
+    recognize_topic(batches, &mut decoder)
 }

@@ -6,7 +6,7 @@ use foldhash::HashMap;
 
 use super::pseudonyms::{TextKind, as_text};
 use crate::bytes::{FieldId, FieldNode, FieldValue, StructView, Tape};
-use crate::schema::{self, FieldContent, FieldStyle, FieldType, configs};
+use crate::schema::{self, FieldStyle, FieldType, FilterId, configs};
 
 /// The string and bytes fields that are not overwritten, each as the names of its message and of itself. `fields.txt` also
 /// lists all others, so that a test can tell which fields are new.
@@ -16,6 +16,7 @@ static LISTED_FIELDS: LazyLock<HashMap<(&str, &str), TextKind>> = LazyLock::new(
         let kind = match decision {
             "name" => TextKind::Name,
             "id" => TextKind::Id,
+            "keyword" => TextKind::Keyword,
             "text" => TextKind::Text,
             _ => return None,
         };
@@ -31,6 +32,7 @@ pub(super) enum Treatment {
     ReplaceWords(TextKind),
     ReplaceAddress,
     ReplaceUuid,
+    ReplaceHash,
     Overwrite,
 }
 
@@ -41,6 +43,8 @@ pub(super) fn treatment_of(field: &FieldNode, previous_text: &[u8]) -> Treatment
     match field.value {
         // A checksum would confirm a guess of the bytes that it covers.
         Some(FieldValue::Int(_)) if matches!(spec.kind, FieldType::Crc) => Treatment::Overwrite,
+        // This is a checksum of the names of metrics (`ClientMetricsManager.computeSubscriptionId`).
+        Some(FieldValue::Int(_)) if spec.name == "SubscriptionId" => Treatment::ReplaceHash,
         Some(FieldValue::Int(_) | FieldValue::Bool(_) | FieldValue::Null) => Treatment::Keep,
         Some(FieldValue::Uuid) => Treatment::ReplaceUuid,
         Some(FieldValue::Text { .. }) => match as_text(content) {
@@ -58,8 +62,8 @@ fn treatment_of_config(name: &[u8], value: &str) -> Treatment {
     const UNITS: [&[u8]; 4] = [b".ms", b".bytes", b".messages", b".ratio"];
 
     let is_known = configs::is_known_and_plain(name);
-    let is_number = value.parse::<f64>().is_ok();
-    let is_boolean = value.eq_ignore_ascii_case("true") || value.eq_ignore_ascii_case("false");
+    let is_number = configs::is_number(value.as_bytes());
+    let is_boolean = configs::is_boolean(value.as_bytes());
     if is_number && (is_known || UNITS.iter().any(|unit| name.ends_with(unit))) {
         Treatment::Keep
     } else if is_known || is_number || is_boolean {
@@ -74,7 +78,7 @@ fn kind_of(id: FieldId) -> Option<TextKind> {
     let spec = schema::field(id)?;
     let listed = *LISTED_FIELDS.get(&(schema::message(id.message)?.name(), spec.name))?;
     // A topic and a config can both be a `Name` in one message.
-    let is_topic = matches!(spec.content, FieldContent::TopicName);
+    let is_topic = spec.filter == Some(FilterId::TOPIC);
     Some(if is_topic { TextKind::Name } else { listed })
 }
 

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-pub use crate::decode::records::FILLER;
+pub use crate::util::text::FILLER;
 
 /// Original bytes, and the buffer of the same length that replaces them. All ranges may extend beyond their end, because
 /// a capture can be cut anywhere.

@@ -5,6 +5,7 @@ use std::ops::Range;
 use super::allow_list::{Treatment, treatment_of};
 use super::batches::BatchCleaner;
 use super::copy::{CleanCopy, FILLER};
+use super::partitions::PartitionShuffle;
 use super::pseudonyms::Pseudonyms;
 use super::tokens::TokenCleaner;
 use crate::bytes::{
@@ -29,6 +30,8 @@ pub fn has_long_tail(tape: &Tape) -> bool {
 pub struct MessageCleaner {
     /// The replacements for all text and addresses of the capture.
     pub pseudonyms: Pseudonyms,
+    /// The new numbers of the partitions in the topics of coordinators.
+    pub partitions: PartitionShuffle,
     /// The records of the next message, as far as somebody has decompressed them already.
     pub decompressed: DecompressedBatches,
     /// The decompression that the current message may still cause.
@@ -46,7 +49,7 @@ pub struct MessageCleaner {
 }
 
 impl MessageCleaner {
-    /// Copies the harmless bytes of the PDU that was decoded onto `tape`. The records of Kafka's internal topics only stay
+    /// Copies the harmless bytes of the PDU that was decoded onto `tape`. The records of the metadata log only stay
     /// if they are on the tape. `token_field` is the field with a SASL token. If the PDU `is_misread` because of a wrong
     /// API key, length or count, its numbers and names may consist of the bytes of other fields.
     pub fn clean(&mut self, copy: &mut CleanCopy, tape: &Tape, token_field: Option<FieldId>, is_misread: bool) {
@@ -109,6 +112,7 @@ impl MessageCleaner {
             Treatment::ReplaceWords(kind) => self.pseudonyms.clean_text(&mut copy.part(content), kind),
             Treatment::ReplaceAddress => self.pseudonyms.clean_address(&mut copy.part(content)),
             Treatment::ReplaceUuid => self.pseudonyms.clean_uuid(&mut copy.part(content)),
+            Treatment::ReplaceHash => self.pseudonyms.clean_hash(&mut copy.part(content)),
             Treatment::Overwrite => return self.clean_inside(copy, field, content),
         }
         if HEADER_ENDS.contains(&field.id) {

@@ -1,18 +1,21 @@
 //! The one way in which text and addresses get into an extract.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::ops::Range;
 
 use data_encoding::BASE64URL_NOPAD;
 use foldhash::{HashMap, HashSet};
 use uuid::{Uuid, Variant, Version};
 
 use super::addresses::AddressTable;
-use super::copy::CleanCopy;
+use super::copy::{CleanCopy, FILLER};
 use super::random::Random;
 use super::spelling::replace_address;
 use super::users::UserTable;
-use super::words::{MAX_DIGITS, WordTable, is_in_word};
+use super::words::{MAX_DIGITS, Vocabulary, WordTable, is_in_word};
+use crate::decode::METADATA_TOPIC;
+use crate::schema::CoordinatorTopic;
 use crate::util::Timestamp;
 use crate::util::text::kafka_uuid;
 
@@ -24,8 +27,10 @@ const KAFKA_UUID_LENGTH: usize = 22;
 pub enum TextKind {
     /// The name of a host, a topic, a group, a client, a header or an authenticated user.
     Name,
-    /// Another name or id, or a keyword.
+    /// Another name or id.
     Id,
+    /// A name that a reader may know, such as that of a config, a listener or a client library.
+    Keyword,
     /// A message for people, or the value of a config.
     Text,
 }
@@ -35,7 +40,10 @@ pub enum TextKind {
 pub struct Pseudonyms {
     /// The time of the packet that is being cleaned. The replacement of a date depends on it.
     pub now: Timestamp,
+    /// The words of names and ids.
     words: WordTable,
+    /// The words of keywords and texts. A reader who knows those must learn nothing about the words in names.
+    public_words: WordTable,
     addresses: AddressTable,
     users: UserTable,
     /// Whether all addresses stay, and each [`TextKind::Name`].
@@ -44,6 +52,10 @@ pub struct Pseudonyms {
     kept: HashSet<String>,
     /// The replacement of each name and id so far.
     names: HashMap<Box<[u8]>, String>,
+    /// The replacement of each keyword so far.
+    keywords: HashMap<Box<[u8]>, String>,
+    /// The replacement of each hash.
+    hashes: HashMap<Box<[u8]>, Vec<u8>>,
     /// The replacement of each UUID that is not random.
     uuids: HashMap<[u8; 16], [u8; 16]>,
     random: Random,
@@ -66,6 +78,7 @@ impl Pseudonyms {
             self.addresses.kept.insert(address.to_canonical());
         } else if !name.is_empty() && !self.kept.contains(name) {
             self.words.reserve(name);
+            self.public_words.reserve(name);
             self.kept.insert(name.to_owned());
         }
     }
@@ -106,19 +119,38 @@ impl Pseudonyms {
         if stays && as_text(copy.source).is_some() {
             return copy.keep(0..usize::MAX);
         }
-        if let Some(known) = self.names.get(copy.source) {
+        let known = match kind {
+            TextKind::Keyword => self.keywords.get(copy.source),
+            TextKind::Name | TextKind::Id => self.names.get(copy.source),
+            TextKind::Text => None,
+        };
+        if let Some(known) = known {
             return copy.put(0, known.as_bytes());
         }
         let Some(text) = as_text(copy.source) else { return };
         let mut replaced = self.replace_as(text, kind);
-        if kind == TextKind::Id && text.len() == KAFKA_UUID_LENGTH && BASE64URL_NOPAD.decode(copy.source).is_ok() {
+        if kind == TextKind::Id && replaced != text && is_kafka_uuid(text) {
             // Only four letters can end a cluster id.
-            replaced.replace_range(KAFKA_UUID_LENGTH - 1.., &text[KAFKA_UUID_LENGTH - 1..]);
+            let endings = if text.ends_with(char::is_uppercase) {
+                ["A", "Q"]
+            } else {
+                ["g", "w"]
+            };
+            replaced.replace_range(KAFKA_UUID_LENGTH - 1.., endings[self.random.within(0..=1) as usize]);
         }
         copy.put(0, replaced.as_bytes());
-        if kind != TextKind::Text {
-            self.names.insert(copy.source.into(), replaced);
-        }
+        match kind {
+            TextKind::Keyword => self.keywords.insert(copy.source.into(), replaced),
+            TextKind::Name | TextKind::Id => self.names.insert(copy.source.into(), replaced),
+            TextKind::Text => None,
+        };
+    }
+
+    /// Writes a random number for a hash. Equal hashes stay equal.
+    pub(super) fn clean_hash(&mut self, copy: &mut CleanCopy) {
+        let draw = || copy.source.iter().map(|_| self.random.within(0..=0xff) as u8).collect();
+        let replaced = self.hashes.entry(copy.source.into()).or_insert_with(draw);
+        copy.put(0, replaced);
     }
 
     /// Writes the replacement of an address of 4 or 16 bytes. Other bytes are left as they are in the copy.
@@ -174,7 +206,7 @@ impl Pseudonyms {
                 continue;
             }
             if let Some(start) = word_start.take() {
-                self.write_word(text, start, at, &mut out);
+                self.write_word(text, start..at, kind, &mut out);
             }
             match whole {
                 Some(whole) => out += &whole,
@@ -183,15 +215,17 @@ impl Pseudonyms {
             at = out.len();
         }
         if let Some(start) = word_start {
-            self.write_word(text, start, at, &mut out);
+            self.write_word(text, start..at, kind, &mut out);
         }
         out
     }
 
-    /// The replacement of something at an offset that spans several words: a name that is kept, a quoted user, an address, or
-    /// a long number.
+    /// The replacement of something at an offset that spans several words: a name that is kept, a user or another name
+    /// that a text quotes, an address, or a long number.
     fn replace_whole(&mut self, text: &str, at: usize, kind: TextKind) -> Option<String> {
-        if let Some(name) = self.kept_name_at(text, at) {
+        if !self.kept.is_empty()
+            && let Some(name) = name_at(text, at, |name| self.kept.contains(name))
+        {
             return Some(name.to_owned());
         }
         if kind == TextKind::Text
@@ -199,46 +233,62 @@ impl Pseudonyms {
         {
             return Some(user.to_owned());
         }
+        if kind == TextKind::Text
+            && let Some(name) = name_at(text, at, |name| self.is_replaced_name(name))
+        {
+            return self.names.get(name.as_bytes()).cloned();
+        }
         let (before, rest) = text.split_at(at);
         let address = replace_address(before.bytes().next_back(), rest, &mut |address| self.address(address));
         if address.is_some() || before.ends_with(is_in_word) {
             return address;
         }
         let mut made_up = String::new();
-        self.words.write(grouped_number(rest)?, &mut made_up);
+        self.write_word(text, at..at + grouped_number(rest)?.len(), kind, &mut made_up);
         Some(made_up)
     }
 
-    fn write_word(&mut self, text: &str, start: usize, end: usize, out: &mut String) {
+    /// Whether a name or an id has already got a replacement that differs from it.
+    fn is_replaced_name(&self, name: &str) -> bool {
+        self.names.get(name.as_bytes()).is_some_and(|replaced| replaced != name)
+    }
+
+    fn write_word(&mut self, text: &str, range: Range<usize>, kind: TextKind, out: &mut String) {
         const UNITS: [&str; 2] = [" bytes", " ms"];
 
-        let word = &text[start..end];
+        let word = &text[range.clone()];
         let is_amount = word.bytes().all(|byte| byte.is_ascii_digit())
-            && text[..start].ends_with(' ')
-            && UNITS.iter().any(|unit| text[end..].starts_with(unit));
-        if is_amount {
-            out.push_str(word);
-        } else {
-            self.words.write(word, out);
+            && text[..range.start].ends_with(' ')
+            && UNITS.iter().any(|unit| text[range.end..].starts_with(unit));
+        let is_long_number =
+            word.len() > MAX_DIGITS && word.bytes().all(|byte| !byte.is_ascii_alphabetic()) && word.is_ascii();
+        match kind {
+            _ if is_amount => out.push_str(word),
+            // A made-up number would pass for a limit or an offset.
+            TextKind::Text if is_long_number => out.extend(std::iter::repeat_n(char::from(FILLER), word.len())),
+            TextKind::Text | TextKind::Keyword => self.public_words.write(word, Vocabulary::Texts, out),
+            TextKind::Name | TextKind::Id => match private_word_before_number(text, range) {
+                Some(previous) => self.words.write_number(previous, word, out),
+                None => self.words.write(word, Vocabulary::Names, out),
+            },
         }
     }
 
-    /// The name that is kept and stands whole at an offset of a text. It may have the ending of a partition or a member id.
-    fn kept_name_at<'t>(&self, text: &'t str, at: usize) -> Option<&'t str> {
-        if self.kept.is_empty() || text[..at].ends_with(is_in_name) {
-            return None;
-        }
-        let rest = &text[at..];
-        let run = rest.split(|character| !is_in_name(character)).next()?;
-        // Only the whole text can be a name with other characters, such as spaces.
-        let candidates = [if at == 0 { rest } else { run }, run, run.trim_end_matches('.')];
-        let mut names = candidates.into_iter().flat_map(|name| [name, without_ending(name)]);
-        names.find(|name| self.kept.contains(*name))
+    /// The names and ids that stay although they are not kept, because they have only harmless words. Numbers and Kafka's own topics are left out.
+    pub fn unchanged_names(&self) -> BTreeSet<String> {
+        let unchanged = self.names.iter().filter(|(old, new)| ***old == *new.as_bytes());
+        let names = unchanged.map(|(_, name)| name);
+        let has_kept_name = |name: &str| name_at(name, 0, |name| self.kept.contains(name)).is_some();
+        let is_internal_topic =
+            |name: &str| name.as_bytes() == METADATA_TOPIC || CoordinatorTopic::from_name(name.as_bytes()).is_some();
+        let is_telling =
+            |name: &&String| name.contains(char::is_alphabetic) && !is_internal_topic(name) && !has_kept_name(name);
+        names.filter(is_telling).cloned().collect()
     }
 
     /// Each name and address that was replaced so far, by its replacement.
     pub fn originals(&self) -> BTreeMap<String, String> {
-        let names = self.names.iter();
+        let names = self.keywords.iter().chain(&self.names);
         let names = names.map(|(old, new)| (new.clone(), String::from_utf8_lossy(old).into_owned()));
         let addresses = self.addresses.made_up.iter();
         let addresses = addresses.map(|(old, new)| (new.to_string(), old.to_string()));
@@ -254,9 +304,36 @@ impl Pseudonyms {
     }
 }
 
-/// Whether a text stays whole in every extract: it has only words of the vocabulary and short numbers, and spells no address.
+/// Whether a text stays whole as a keyword: it has only words of the vocabulary and short numbers, and spells no address.
 pub fn is_harmless(text: &str) -> bool {
-    Pseudonyms::default().replace(text) == text
+    Pseudonyms::default().replace_as(text, TextKind::Keyword) == text
+}
+
+/// The name that `is_wanted`, and stands whole at an offset of a text. It may have the ending of a partition or a member id.
+fn name_at(text: &str, at: usize, is_wanted: impl Fn(&str) -> bool) -> Option<&str> {
+    if text[..at].ends_with(is_in_name) {
+        return None;
+    }
+    let rest = &text[at..];
+    let run = rest.split(|character| !is_in_name(character)).next()?;
+    // Only the whole text can be a name with other characters, such as spaces.
+    let candidates = [if at == 0 { rest } else { run }, run, run.trim_end_matches('.')];
+    let mut names = candidates.into_iter().flat_map(|name| [name, without_ending(name)]);
+    names.find(|name| is_wanted(name))
+}
+
+/// The word that comes directly before a short number in a name, unless it stays. Such a number is a part of what is private.
+fn private_word_before_number(name: &str, number: Range<usize>) -> Option<&str> {
+    if number.len() > MAX_DIGITS || !name[number.clone()].bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    let before = name[..number.start].strip_suffix(['-', '_', '.'])?;
+    let word = before.rsplit(|character| !is_in_word(character)).next()?;
+    Some(word).filter(|word| !Vocabulary::Names.has(word))
+}
+
+fn is_kafka_uuid(text: &str) -> bool {
+    text.len() == KAFKA_UUID_LENGTH && BASE64URL_NOPAD.decode(text.as_bytes()).is_ok()
 }
 
 /// The long number at the start of a text, if it is written in short groups, as that of a phone, a card or an account is.

@@ -17,4 +17,11 @@ impl Random {
         let size = u64::from(range.end() - range.start()) + 1;
         range.start() + (self.key.hash_one(self.count) % size) as u32
     }
+
+    /// Puts items in a random order (Fisher and Yates).
+    pub(super) fn shuffle<T>(&mut self, items: &mut [T]) {
+        for index in 1..items.len() {
+            items.swap(index, self.within(0..=index as u32) as usize);
+        }
+    }
 }

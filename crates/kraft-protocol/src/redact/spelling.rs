@@ -1,4 +1,4 @@
-//! Recognizes the IP addresses that a text spells: as usual, with dashes as in `ip-10-0-0-5`, or for a reverse lookup.
+//! Recognizes the IP addresses that a text spells: as usual, with dashes as in `ip-10-0-0-5`, in a regular expression, or for a reverse lookup.
 
 use std::fmt::Write;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -29,28 +29,31 @@ fn run_length(text: &str, limit: usize, is_in_run: impl Fn(u8) -> bool) -> usize
     text.bytes().take(limit).take_while(|byte| is_in_run(*byte)).count()
 }
 
-/// Replaces four numbers with the same separator between them.
+/// Replaces four numbers with the same separator between them, or a network: at least two of them, before a wildcard.
 fn replace_ipv4(text: &str, replace: &mut ReplaceAddress) -> Option<String> {
     const REVERSE_DOMAIN: &str = ".in-addr.";
+    /// A regular expression escapes the dot, and each further level of quotes doubles the backslash.
+    const SEPARATORS: [&str; 8] = [".", "-", "_", r"\.", r"\\.", r"\\\\.", "[.]", r"\-"];
+    const WILDCARDS: [&str; 7] = ["*", ".*", ".+", "[", "(", r"\d", r"\\d"];
 
     let digits = |text: &str| run_length(text, 4, |byte| byte.is_ascii_digit());
-    let separator = text[digits(text)..]
-        .chars()
-        .next()
-        .filter(|next| ".-_".contains(*next))?;
+    let separator = SEPARATORS.into_iter().find(|it| text[digits(text)..].starts_with(it))?;
     let mut octets = [0; 4];
-    let mut widths = [0; 4];
+    let mut widths = Vec::new();
     let mut rest = text;
-    for index in 0..4 {
+    for (index, octet) in octets.iter_mut().enumerate() {
         if index > 0 {
             rest = rest.strip_prefix(separator)?;
+        }
+        if index > 1 && WILDCARDS.iter().any(|wildcard| rest.starts_with(wildcard)) {
+            break;
         }
         let (number, after) = rest.split_at(digits(rest));
         if number.len() > 3 {
             return None;
         }
-        octets[index] = number.parse().ok()?;
-        widths[index] = number.len();
+        *octet = number.parse().ok()?;
+        widths.push(number.len());
         rest = after;
     }
 
@@ -66,7 +69,7 @@ fn replace_ipv4(text: &str, replace: &mut ReplaceAddress) -> Option<String> {
     };
     let numbers = in_order(new.octets()).into_iter().zip(widths);
     let numbers = Vec::from_iter(numbers.map(|(octet, width)| format!("{octet:0width$}")));
-    Some(numbers.join(separator.encode_utf8(&mut [0; 4])))
+    Some(numbers.join(separator))
 }
 
 /// Replaces the groups of an IPv6 address. Java writes all eight, and may append a port without brackets.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use foldhash::{HashMap, HashSet};
 
 use super::random::Random;
-use super::words::{PICKY_DRAWS, is_harmless_word, is_in_word};
+use super::words::{PICKY_DRAWS, Vocabulary, is_in_word};
 
 /// The users of one extract.
 #[derive(Default)]
@@ -42,7 +42,7 @@ impl UserTable {
         self.lengths.iter().rev().find_map(|length| {
             let (user, rest) = text[at..].split_at_checked(*length)?;
             let new = self.made_up.get(user)?;
-            (!rest.starts_with(is_in_word) && !is_harmless_word(user)).then_some(new.as_str())
+            (!rest.starts_with(is_in_word) && !Vocabulary::Texts.has(user)).then_some(new.as_str())
         })
     }
 
@@ -52,7 +52,7 @@ impl UserTable {
         for _ in 0..PICKY_DRAWS {
             let draw = |_| char::from(self.random.within(b'a'.into()..=b'z'.into()) as u8);
             letters = (0..length).map(draw).collect();
-            if !is_harmless_word(&letters) && self.used.insert(letters.clone()) {
+            if !Vocabulary::Texts.has(&letters) && self.used.insert(letters.clone()) {
                 break;
             }
         }

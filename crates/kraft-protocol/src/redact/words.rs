@@ -1,4 +1,4 @@
-//! Replaces each word that is not in Kafka's vocabulary with a made-up one.
+//! Replaces each word that is not in a vocabulary with a made-up one.
 
 use std::ops::RangeInclusive;
 use std::sync::LazyLock;
@@ -9,19 +9,49 @@ use super::random::Random;
 use crate::schema::error_codes::ERROR_CODES;
 use crate::schema::{APIS, configs};
 
-/// The words that stay, in lower case.
-static VOCABULARY: LazyLock<HashSet<String>> = LazyLock::new(|| {
-    let listed = include_str!("vocabulary.txt").lines();
-    let texts = listed
-        .filter(|line| !line.starts_with('#'))
+/// The words that stay in names, in lower case.
+static NAME_WORDS: LazyLock<HashSet<&str>> =
+    LazyLock::new(|| lines_of(include_str!("name_words.txt")).flat_map(words_of).collect());
+
+/// The further words that stay in other text, in lower case.
+static TEXT_WORDS: LazyLock<HashSet<String>> = LazyLock::new(|| {
+    let texts = lines_of(include_str!("vocabulary.txt"))
         .chain(configs::BROKER_CONFIGS.lines())
+        .chain(configs::OTHER_CONFIGS.lines())
         .chain(APIS.iter().map(|api| api.name))
         .chain(ERROR_CODES.iter().map(|error| error.name));
     texts.flat_map(words_of).map(str::to_ascii_lowercase).collect()
 });
 
-/// The words that also stay with a digit or two after them, as in `kafka1` and `v2`. With any word, `admin1` would stay.
-const NUMBERED: [&str; 5] = ["kafka", "broker", "controller", "v", "iv"];
+fn lines_of(list: &str) -> impl Iterator<Item = &str> {
+    list.lines().filter(|line| !line.starts_with('#'))
+}
+
+/// Which words stay.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Vocabulary {
+    /// Only those that Kafka and its libraries put into names. Any other word of a name would confirm a guess.
+    Names,
+    /// Also the words of Kafka's configs and error messages.
+    Texts,
+}
+
+impl Vocabulary {
+    /// Whether a word stays.
+    pub(super) fn has(self, word: &str) -> bool {
+        let word = word.to_ascii_lowercase();
+        let stem = word.trim_end_matches(|character: char| character.is_ascii_digit());
+        let digits = word.len() - stem.len();
+        // With a digit after any word, `admin1` would stay.
+        let is_numbered = match stem {
+            "" => digits <= MAX_DIGITS,
+            "kafka" | "broker" | "controller" => digits <= 2,
+            "v" | "iv" => digits <= 2 && self == Vocabulary::Texts,
+            _ => false,
+        };
+        is_numbered || NAME_WORDS.contains(&*word) || (self == Vocabulary::Texts && TEXT_WORDS.contains(&word))
+    }
+}
 
 /// The number of digits up to which a number stays. Ports and node ids are this short.
 pub(super) const MAX_DIGITS: usize = 5;
@@ -38,14 +68,6 @@ pub(super) fn is_in_word(character: char) -> bool {
 pub(super) fn words_of(text: &str) -> impl Iterator<Item = &str> {
     text.split(|character| !is_in_word(character))
         .filter(|word| !word.is_empty())
-}
-
-/// Whether a word stays in every extract.
-pub(super) fn is_harmless_word(word: &str) -> bool {
-    let word = word.to_ascii_lowercase();
-    let stem = word.trim_end_matches(|character: char| character.is_ascii_digit());
-    let digits = word.len() - stem.len();
-    (stem.is_empty() && digits <= MAX_DIGITS) || (NUMBERED.contains(&stem) && digits <= 2) || VOCABULARY.contains(&word)
 }
 
 /// Whether a word in lower case may be a part of a UUID or a hash. It then stays one, because the analysis recognizes those.
@@ -72,13 +94,13 @@ impl WordTable {
     }
 
     /// Appends a word, or its replacement of the same length.
-    pub(super) fn write(&mut self, word: &str, out: &mut String) {
-        if is_harmless_word(word) {
+    pub(super) fn write(&mut self, word: &str, vocabulary: Vocabulary, out: &mut String) {
+        if vocabulary.has(word) {
             return out.push_str(word);
         }
         let key = word.to_ascii_lowercase();
         if !self.made_up.contains_key(&key) {
-            let new = self.draw_unused(&key);
+            let new = self.draw_unused(&key, vocabulary);
             self.used.insert(new.clone());
             self.made_up.insert(key.clone(), new);
         }
@@ -91,7 +113,24 @@ impl WordTable {
         }
     }
 
-    fn draw_unused(&mut self, word: &str) -> String {
+    /// Appends the replacement of a short number that follows a private word, as in `shop-2`. Each word has its own
+    /// replacements, because a reader knows which numbers some clients begin with.
+    pub(super) fn write_number(&mut self, word: &str, number: &str, out: &mut String) {
+        let prefix = format!("{}-", word.to_ascii_lowercase());
+        let key = format!("{prefix}{number}");
+        while !self.made_up.contains_key(&key) {
+            let digits = number
+                .chars()
+                .filter_map(|_| char::from_digit(self.random.within(0..=9), 10));
+            let digits = String::from_iter(digits);
+            if self.used.insert(format!("{prefix}{digits}")) {
+                self.made_up.insert(key.clone(), digits);
+            }
+        }
+        out.push_str(&self.made_up[&key]);
+    }
+
+    fn draw_unused(&mut self, word: &str, vocabulary: Vocabulary) -> String {
         let is_hex = is_hexadecimal(word);
         let mut draws = 0;
         loop {
@@ -102,8 +141,9 @@ impl WordTable {
                 .filter_map(|old| char::from_u32(self.random.within(alphabet(old, is_hex, is_picky))))
                 .collect();
             let has_shape = candidate.len() == word.len() && is_hexadecimal(&candidate) == is_hex;
-            let is_free = !self.used.contains(&candidate) && !is_harmless_word(&candidate);
-            let is_confusing = candidate == word || self.reserved.contains(&candidate);
+            let is_free = !self.used.contains(&candidate) && !vocabulary.has(&candidate);
+            let is_confusing =
+                candidate == word || self.reserved.contains(&candidate) || Vocabulary::Texts.has(&candidate);
             if has_shape && is_free && !(is_picky && is_confusing) {
                 return candidate;
             }

@@ -35,7 +35,8 @@ const SHARE_GROUP_STATE: CoordinatorFraming = CoordinatorFraming {
 };
 
 impl CoordinatorTopic {
-    pub(crate) const ALL: [CoordinatorTopic; 3] = [
+    /// All of these topics.
+    pub const ALL: [CoordinatorTopic; 3] = [
         CoordinatorTopic::ConsumerOffsets,
         CoordinatorTopic::TransactionState,
         CoordinatorTopic::ShareGroupState,

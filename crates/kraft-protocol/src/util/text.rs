@@ -1,7 +1,24 @@
 //! Formats text from the wire, numbers and UUIDs for display.
 
+use std::borrow::Cow;
 use std::fmt::{self, Display};
 use std::ops::Deref;
+
+/// The byte with which an extract overwrites all others. Zeros would be a valid size prefix, and control characters in a name.
+pub const FILLER: u8 = b'*';
+
+/// A server's message, in which each part that an extract has overwritten says so. That is a long number, or all of it.
+pub(crate) fn without_filler(message: &[u8]) -> Cow<'_, [u8]> {
+    const MIN_LENGTH: usize = 6;
+
+    let runs = || message.chunk_by(|one, other| (*one == FILLER) == (*other == FILLER));
+    let is_overwritten = |run: &[u8]| run[0] == FILLER && run.len() >= MIN_LENGTH;
+    if !message.contains(&FILLER) || !runs().any(is_overwritten) {
+        return Cow::Borrowed(message);
+    }
+    let pieces = runs().map(|run| if is_overwritten(run) { b"(overwritten)" } else { run });
+    Cow::Owned(pieces.flatten().copied().collect())
+}
 
 /// Compares two byte strings in a const context, where `==` is not available.
 pub(crate) const fn bytes_equal(a: &[u8], b: &[u8]) -> bool {

@@ -53,7 +53,9 @@ fn the_decisions_fit_what_the_schema_says_about_secrets() {
         for (_, field) in fields.iter().filter(|(other, _)| other == name) {
             let is_possible = match (field.style, field.kind) {
                 (FieldStyle::Config, _) => decision == "config",
-                (FieldStyle::Plain, FieldType::String) => ["name", "id", "text", "overwrite"].contains(&decision),
+                (FieldStyle::Plain, FieldType::String) => {
+                    ["name", "id", "keyword", "text", "overwrite"].contains(&decision)
+                }
                 _ if name == "EnvelopeRequest.ClientHostAddress" => decision == "name",
                 _ => decision == "overwrite",
             };

@@ -2,6 +2,7 @@
 //! extract with payloads, in which it has to succeed.
 
 mod damaged;
+mod guesses;
 mod messages;
 mod names;
 mod packets;

@@ -11,7 +11,7 @@ use super::context::CheckedPdu;
 use crate::PeerReaction::Disconnects;
 use crate::checks::giving_up::ClientSuccesses;
 use crate::checks::words::{a_client, counted, the_client};
-use crate::{Circumstance, Finalizer, Finding, measured, rules, say};
+use crate::{Circumstance, Finalizer, Finding, Rule, Sentence, measured, rules, say};
 
 rules! {
     /// Fires when a request's header or body cannot be decoded for its API and version, on a connection that is
@@ -87,41 +87,58 @@ pub fn malformed(pdu: &CheckedPdu, first: LocatedFault) -> Finding {
         id if header::is_header(id.message) => say!("{title} in its header", title),
         _ => say!("{title}", title),
     };
-    let message = pdu.api_words();
-    let fault = first.fault;
-    let byte = measured(first.range.at);
+    let mistake = say!("{field} {fault}", field, fault = first.fault);
+    let place = say!(
+        "The error is at or before byte {byte} of the message, counted from its size prefix",
+        byte = measured(first.range.at)
+    );
+    let (rule, cause, remedy) = describe_malformed(pdu, pdu.api_words(), mistake, place);
+    rule.at(first.range, cause, remedy)
+}
 
+/// Describes a malformed message of which an extract has kept at most the header.
+pub fn overwritten(pdu: &CheckedPdu) -> Finding {
+    let message = match pdu.api {
+        Some((key, _)) if schema::api(key).is_some() => pdu.api_words(),
+        _ => say!("Kafka"),
+    };
+    let mistake = say!("the details were overwritten in this extract");
+    let advice = say!("To see the fault, ask for the report of the original capture");
+    let (rule, cause, remedy) = describe_malformed(pdu, message, mistake, advice);
+    rule.says(cause, remedy)
+}
+
+/// The rule, the cause and the remedy for a malformed message.
+fn describe_malformed(
+    pdu: &CheckedPdu,
+    message: Sentence,
+    mistake: Sentence,
+    advice: Sentence,
+) -> (&'static Rule, Sentence, Sentence) {
     let (rule, cause, reaction) = match pdu.direction {
         Direction::Request => (
             &MALFORMED_REQUEST,
             say!(
-                "{who} sent a malformed {message} request: {field} {fault}",
+                "{who} sent a malformed {message} request: {mistake}",
                 who = the_client(pdu.client),
                 message,
-                field,
-                fault
+                mistake
             ),
             "Kafka closes the connection without a response",
         ),
         Direction::Response => (
             &MALFORMED_RESPONSE,
             say!(
-                "{server} sent {client} a malformed {message} response: {field} {fault}",
+                "{server} sent {client} a malformed {message} response: {mistake}",
                 server = pdu.server,
                 client = a_client(pdu.client),
                 message,
-                field,
-                fault
+                mistake
             ),
             "The Java client throws an exception, and other clients may crash",
         ),
     };
-    let remedy = say!(
-        "{reaction}. The error is at or before byte {byte} of the message, counted from its size prefix",
-        reaction,
-        byte
-    );
-    rule.at(first.range, cause, remedy)
+    (rule, cause, say!("{reaction}. {advice}", reaction, advice))
 }
 
 /// Describes a token that follows SaslHandshake v1 without a request header (KIP-152).

@@ -9,9 +9,7 @@ use super::cursor::{RawRecord, RecordCursor};
 use super::header::{BatchHeader, RecordFields, batch_headers};
 use crate::bytes::{DecompressedBatches, WorkBudget};
 use crate::decode::compression::MAX_BATCH_SIZE;
-
-/// The byte with which an extract overwrites all others. Zeros would be a valid size prefix, and control characters in a name.
-pub const FILLER: u8 = b'*';
+use crate::util::text::FILLER;
 
 /// What an extract puts before the filler, to show that a key, a value or a header names a schema.
 const MADE_UP_PREFIXES: [&[u8]; 7] = [

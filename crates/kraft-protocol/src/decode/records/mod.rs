@@ -35,7 +35,7 @@ pub(crate) use self::cursor::take_legacy_message;
 pub use self::cursor::{BatchError, RawRecord, RecordCursor, RecordTime};
 pub(super) use self::decoder::BatchDecoder;
 pub use self::decoder::BatchOrigin;
-pub use self::digest::{Decompression, FILLER, RecordDigest, RecordDigester};
+pub use self::digest::{Decompression, RecordDigest, RecordDigester};
 pub(crate) use self::fields::{BASE_OFFSET, COMPRESSED_RECORDS, CONTROL_TYPE, METADATA_TYPE, REST, SET_RECORD_OFFSET};
 pub use self::fields::{
     DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET_DELTA, RECORD, RECORD_BATCH, RECORD_HEADER_VALUE, RECORD_KEY,

@@ -6,6 +6,7 @@ use super::layout::{CONTROL_BIT, LOG_APPEND_TIME_BIT};
 use crate::bytes::{BatchDefect, ByteReader, Fault, FieldNode, FieldValue, HasReader, StopReason, is_sound};
 use crate::decode::context::RecordsWanted;
 use crate::schema::{FilterId, generated};
+use crate::util::text::FILLER;
 
 /// The fields of a batch header that its records depend on.
 #[derive(Clone, Copy)]
@@ -32,6 +33,12 @@ impl BatchInfo {
             self.base_timestamp.wrapping_add(delta)
         }
     }
+}
+
+/// Whether the bytes of a record after its length are all filler. The first one decides for real records, whose attributes are 0.
+#[inline]
+fn is_overwritten(record: &[u8]) -> bool {
+    record.first() == Some(&FILLER) && record.iter().all(|byte| *byte == FILLER)
 }
 
 impl BatchDecoder<'_, '_> {
@@ -123,6 +130,9 @@ impl BatchDecoder<'_, '_> {
     }
 
     fn decode_record_body(&mut self, batch: &BatchInfo, index: u32) -> Result<(), StopReason> {
+        if is_overwritten(self.reader.rest()) {
+            return Err(invalid(BatchDefect::Overwritten));
+        }
         self.decode_int(fields::RECORD_ATTRIBUTES, i8::from_be_bytes)?;
 
         let timestamp_delta = self.decode_varlong(fields::TIMESTAMP_DELTA)?;

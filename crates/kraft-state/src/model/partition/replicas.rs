@@ -240,6 +240,16 @@ impl ReplicaSets {
         Some(partition)
     }
 
+    /// The preferred leader of a partition, and its sorted replicas and ISR. `None` unless it is known to have several replicas.
+    pub fn placement_of(&self, topic: [u8; 16], index: i32) -> Option<(i32, [Vec<i32>; 2])> {
+        let partition = self.all.get(&(topic, index))?;
+        let mut sets = [partition.replicas.to_vec(), partition.isr.to_vec()];
+        for set in &mut sets {
+            set.sort_unstable();
+        }
+        Some((*partition.replicas.first()?, sets))
+    }
+
     /// Applies an update that the controller has made during the capture, and returns what it changes.
     pub(crate) fn apply_change(&mut self, update: IsrUpdate, report: IsrReport, names: &NameTable) -> PartitionChange {
         let partition = self.all.entry((update.topic, update.partition));
