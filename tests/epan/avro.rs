@@ -98,7 +98,7 @@ fn a_filter_finds_an_avro_field_by_path_and_value() {
 fn values_that_are_not_decoded_have_a_note_with_the_remedy() {
     let notes = on_recording(&["-q", "-z", "expert,note"]);
     let expected = [
-        "Schema 999 (Schema Registry prefix) is missing. Download the registry's /schemas again, or save it as 999.avsc",
+        "Schema 999 (Schema Registry prefix) is missing. Download the registry's schemas again, or save it as 999.avsc",
         "schema 3: the bytes end too early in the field payment. Check the producer's serializer",
         "schema 3: bytes are left over",
     ];

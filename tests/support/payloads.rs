@@ -6,7 +6,7 @@ use std::io::Write;
 use flate2::Compression;
 use flate2::write::{DeflateEncoder, ZlibEncoder};
 use kraft_datum::{Content, Datum, DatumDecoder, DecodedPayload, Payload};
-use kraft_protocol::decode::schema_registry::SchemaHeaders;
+use kraft_protocol::decode::schema_registry::{MessageNumbering, SchemaHeaders};
 use serde_json::{Value as Json, json};
 
 use super::avro::{bytes, long, prefixed};
@@ -46,6 +46,8 @@ pub struct Sample {
     pub value: Vec<u8>,
     /// The names and the values of the headers.
     pub headers: Vec<(&'static str, Vec<u8>)>,
+    /// That of the producer's library.
+    pub numbering: Option<MessageNumbering>,
 }
 
 impl Sample {
@@ -80,12 +82,17 @@ impl Sample {
         for (name, value) in &self.headers {
             headers.add(name.as_bytes(), Some(value));
         }
-        decoder.decode(&Payload {
+        let mut decoded = decoder.decode(&Payload {
             bytes: self.key.as_ref().unwrap_or(&self.value),
             of_topic: decoder.topic_schema(b"t", headers.is_key),
+            numbering: self.numbering,
             headers,
             value_limit: usize::MAX,
-        })
+        });
+        if let Some(problem) = &mut decoded.problem {
+            problem.set_topic(b"t", headers.is_key);
+        }
+        decoded
     }
 
     /// The JSON of what [`decode`](Self::decode) finds, which is null for nothing.

@@ -143,6 +143,17 @@ impl Catalog {
     }
 
     fn load_protobuf(&mut self, id: SourceId, text: &str, depth: u8) -> Result<Schema, String> {
+        // No file with a type is shorter in base64.
+        if text.len() >= 16
+            && text
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte))
+        {
+            return Err(
+                "it is a descriptor in base64, which Apicurio only returns as text with format=ignore_extensions"
+                    .to_owned(),
+            );
+        }
         let file = parse_proto(text).map_err(|error| error.describe(text))?;
         let references = self.sources[id].references.clone();
         let by_name = HashMap::from_iter(references.iter().map(|reference| (&*reference.name, reference)));

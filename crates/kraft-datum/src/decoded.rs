@@ -1,6 +1,6 @@
 //! The input and the result of decoding a key or value.
 
-use kraft_protocol::decode::schema_registry::{Framing, SchemaHeaders, SchemaId};
+use kraft_protocol::decode::schema_registry::{Framing, MessageNumbering, SchemaHeaders, SchemaId};
 
 use crate::model::value::Datum;
 use crate::problem::DatumProblem;
@@ -16,6 +16,8 @@ pub struct Payload<'a> {
     pub headers: SchemaHeaders<'a>,
     /// The result of [`DatumDecoder::topic_schema`](crate::DatumDecoder::topic_schema) for its topic.
     pub of_topic: Option<TopicSchema>,
+    /// That of the library that has produced it; `None` if the capture does not tell.
+    pub numbering: Option<MessageNumbering>,
     /// The number of values at which reading stops, if that is below [`max_values`](crate::max_values).
     pub value_limit: usize,
 }

@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use kraft_protocol::decode::schema_registry::{Framed, Framing, SchemaHeaders, SchemaId, find_schema};
+use kraft_protocol::decode::schema_registry::{
+    Framed, Framing, MessageNumbering, SchemaHeaders, SchemaId, find_schema,
+};
 
 use crate::avro::container::ContainerSchemas;
 use crate::catalog::{Catalog, Schema};
@@ -12,6 +14,7 @@ use crate::inflate::{Compression, Inflater};
 use crate::model::types::DatumFormat;
 use crate::model::value::Datum;
 use crate::problem::{DatumCause, DatumProblem};
+use crate::protobuf::selection::MessageHints;
 use crate::reading::{DatumReader, ReadAs, Reading, is_json};
 use crate::sources::{Found, SourceId, Sources, TopicSchema, read_schemas};
 use crate::window::split_windows;
@@ -33,6 +36,23 @@ impl Attempt {
             reading: result.as_ref().ok().copied(),
             problem: result.err(),
             ..Attempt::default()
+        }
+    }
+}
+
+/// What is known about the keys or values of a topic.
+struct TopicContext {
+    topic: Option<TopicSchema>,
+    /// The file that is named after the topic.
+    file: Option<Found>,
+    numbering: Option<MessageNumbering>,
+}
+
+impl TopicContext {
+    fn hints(&self) -> MessageHints<'_> {
+        MessageHints {
+            name: self.file.as_ref().and_then(|found| found.message.as_deref()),
+            numbering: self.numbering,
         }
     }
 }
@@ -62,10 +82,10 @@ impl DatumDecoder {
         match read_schemas(path) {
             Ok(sources) => DatumDecoder::with_sources(Some(path), sources),
             Err(reason) => DatumDecoder {
-                path_problem: Some(DatumProblem {
-                    schema: None,
-                    cause: DatumCause::UnusablePath(format!("{} {reason}", path.display()).into()),
-                }),
+                path_problem: Some(DatumProblem::new(
+                    None,
+                    DatumCause::UnusablePath(format!("{} {reason}", path.display()).into()),
+                )),
                 ..DatumDecoder::with_sources(Some(path), Sources::default())
             },
         }
@@ -101,7 +121,7 @@ impl DatumDecoder {
         self.path_problem.as_ref()
     }
 
-    /// The file `TOPIC-key` or `TOPIC-value` of a topic, if there is one.
+    /// What stands for the keys or values of a topic, if there is a file or a subject `TOPIC-key` or `TOPIC-value`.
     #[inline]
     pub fn topic_schema(&self, topic: &[u8], is_key: bool) -> Option<TopicSchema> {
         self.catalog.sources.topic_schema(topic, is_key)
@@ -119,17 +139,31 @@ impl DatumDecoder {
     pub fn decode<'a>(&'a mut self, payload: &Payload<'a>) -> DecodedPayload<'a> {
         self.reader.values_read = 0;
         self.reader.value_limit = payload.value_limit;
-        match find_schema(payload.bytes, &payload.headers) {
-            None if payload.of_topic.is_none() => DecodedPayload::default(),
-            framed => self.decode_with_window(payload, framed),
+        let file = payload
+            .of_topic
+            .and_then(|topic| self.catalog.sources.find_for_topic(topic));
+        let framed = find_schema(payload.bytes, &payload.headers);
+        if framed.is_none() && file.is_none() {
+            return DecodedPayload::default();
         }
+        let context = TopicContext {
+            topic: payload.of_topic,
+            file: file.cloned(),
+            numbering: payload.numbering,
+        };
+        self.decode_with_window(payload, framed, &context)
     }
 
-    fn decode_with_window<'a>(&'a mut self, payload: &Payload<'a>, framed: Option<Framed<'a>>) -> DecodedPayload<'a> {
-        let mut attempt = self.read(payload.bytes, framed, payload.of_topic);
+    fn decode_with_window<'a>(
+        &'a mut self,
+        payload: &Payload<'a>,
+        framed: Option<Framed<'a>>,
+        context: &TopicContext,
+    ) -> DecodedPayload<'a> {
+        let mut attempt = self.read(payload.bytes, framed, context);
         if attempt.reading.is_none() && payload.headers.is_key {
             for (key, window) in split_windows(payload.bytes) {
-                let of_key = self.read(key, find_schema(key, &payload.headers), payload.of_topic);
+                let of_key = self.read(key, find_schema(key, &payload.headers), context);
                 if of_key.reading.is_some() {
                     return DecodedPayload {
                         window: Some(window),
@@ -192,21 +226,15 @@ impl DatumDecoder {
     }
 
     /// Tries the schemas that may apply, and returns the first attempt that succeeds, or else the most telling one.
-    fn read(&mut self, bytes: &[u8], framed: Option<Framed>, of_topic: Option<TopicSchema>) -> Attempt {
-        let of_topic = of_topic
-            .and_then(|topic| self.catalog.sources.find_for_topic(topic))
-            .cloned();
+    fn read(&mut self, bytes: &[u8], framed: Option<Framed>, context: &TopicContext) -> Attempt {
         if let Some(framed) = framed.filter(|framed| framed.framing.is_header()) {
-            return self.read_by_header(&framed, of_topic.as_ref());
+            return self.read_by_header(&framed, context);
         }
-        let message = of_topic.as_ref().and_then(|found| found.message.as_deref());
         // Avro without a prefix may start like one.
-        let by_topic = of_topic
-            .as_ref()
-            .map(|found| Attempt::of(self.read_for_topic(found, bytes, None)));
+        let by_topic = self.read_for_topic(context, bytes, None).map(Attempt::of);
         match (by_topic, framed) {
             (Some(by_topic), Some(framed)) if by_topic.reading.is_none() => {
-                let by_prefix = self.read_framed(&framed, message);
+                let by_prefix = self.read_framed(&framed, context);
                 if by_prefix.reading.is_some() || by_prefix.problem.is_some() {
                     by_prefix
                 } else {
@@ -215,28 +243,26 @@ impl DatumDecoder {
             }
             (Some(by_topic), _) => by_topic,
             (None, framed) => framed
-                .map(|framed| self.read_framed(&framed, message))
+                .map(|framed| self.read_framed(&framed, context))
                 .unwrap_or_default(),
         }
     }
 
-    fn read_by_header(&mut self, framed: &Framed, of_topic: Option<&Found>) -> Attempt {
-        let message = of_topic.and_then(|found| found.message.as_deref());
-        let by_header = self.read_framed(framed, message);
+    fn read_by_header(&mut self, framed: &Framed, context: &TopicContext) -> Attempt {
+        let by_header = self.read_framed(framed, context);
         if by_header.reading.is_some() {
             return by_header;
         }
         // An application may copy the headers of its input to a record that it serializes in another way.
         let by_prefix =
-            find_schema(framed.data, &SchemaHeaders::none(false)).map(|framed| self.read_framed(&framed, message));
+            find_schema(framed.data, &SchemaHeaders::none(false)).map(|framed| self.read_framed(&framed, context));
         if let Some(by_prefix) = by_prefix.filter(|attempt| attempt.reading.is_some()) {
             return by_prefix;
         }
-        let is_missing = framed.id.and_then(|id| self.catalog.find(id)).is_none();
-        match of_topic
-            .filter(|_| is_missing)
-            .map(|found| self.read_for_topic(found, framed.data, Some(framed)))
-        {
+        if framed.id.and_then(|id| self.catalog.find(id)).is_some() {
+            return by_header;
+        }
+        match self.read_for_topic(context, framed.data, Some(framed)) {
             Some(Ok(reading)) => Attempt {
                 schema: by_header.schema,
                 ..Attempt::of(Ok(reading))
@@ -249,20 +275,38 @@ impl DatumDecoder {
         }
     }
 
-    fn read_for_topic(&mut self, found: &Found, data: &[u8], framed: Option<&Framed>) -> Result<Reading, DatumProblem> {
-        let schema = self.usable_schema(found.source, found.rival);
-        let message = found.message.as_deref();
-        let result = schema.and_then(|schema| self.reader.read(&mut self.catalog, schema, data, framed, message));
-        result.map_err(|cause| self.problem(found.source, cause))
+    /// Reads a key or value with the file of its topic. Returns `None` if there is none.
+    fn read_for_topic(
+        &mut self,
+        context: &TopicContext,
+        data: &[u8],
+        framed: Option<&Framed>,
+    ) -> Option<Result<Reading, DatumProblem>> {
+        let found = context.file.as_ref()?;
+        let schema = self.usable_schema(found.source, found.rival, DatumCause::Conflict);
+        let result = schema.and_then(|schema| {
+            self.reader
+                .read(&mut self.catalog, schema, data, framed, context.hints())
+        });
+        Some(result.map_err(|cause| self.problem(found.source, cause)))
     }
 
-    /// Reads a key or value with the schema that it names. `message` is the Protobuf message of its topic.
-    fn read_framed(&mut self, framed: &Framed, message: Option<&str>) -> Attempt {
+    /// The schema for an id, and a rival if its topic does not decide between several.
+    fn find_in_topic(&mut self, id: SchemaId, topic: Option<TopicSchema>) -> Option<(SourceId, Option<SourceId>)> {
+        let (source, rival) = self.catalog.find(id)?;
+        let settled = rival
+            .and(topic)
+            .and_then(|topic| self.catalog.sources.settle(id, topic));
+        Some(settled.map_or((source, rival), |settled| (settled, None)))
+    }
+
+    /// Reads a key or value with the schema that it names.
+    fn read_framed(&mut self, framed: &Framed, context: &TopicContext) -> Attempt {
         let Some(id) = framed.id else {
             let result = self.read_container(framed.data);
-            return Attempt::of(result.map_err(|cause| DatumProblem { schema: None, cause }));
+            return Attempt::of(result.map_err(|cause| DatumProblem::new(None, cause)));
         };
-        let found = self.catalog.find(id);
+        let found = self.find_in_topic(id, context.topic);
         let inflated = if framed.is_compressed {
             self.inflate(framed)
         } else {
@@ -272,10 +316,11 @@ impl DatumDecoder {
         let mut attempt = match found {
             Some((source, rival)) => {
                 let result = inflated
-                    .and_then(|()| self.usable_schema(source, rival))
+                    .and_then(|()| self.usable_schema(source, rival, DatumCause::AmbiguousId))
                     .and_then(|schema| {
                         let data = data_of(framed, &self.inflater);
-                        self.reader.read(&mut self.catalog, schema, data, Some(framed), message)
+                        self.reader
+                            .read(&mut self.catalog, schema, data, Some(framed), context.hints())
                     });
                 Attempt::of(result.map_err(|cause| self.problem(source, cause)))
             }
@@ -333,25 +378,31 @@ impl DatumDecoder {
         self.inflater.restart(input.len(), max_len);
     }
 
-    fn usable_schema(&mut self, source: SourceId, rival: Option<SourceId>) -> Result<Schema, DatumCause> {
+    /// `conflict` makes the cause from the name of the rival, if there is one.
+    fn usable_schema(
+        &mut self,
+        source: SourceId,
+        rival: Option<SourceId>,
+        conflict: fn(Arc<str>) -> DatumCause,
+    ) -> Result<Schema, DatumCause> {
         if let Some(rival) = rival {
-            return Err(DatumCause::Conflict(Arc::clone(&self.catalog.sources[rival].name.file)));
+            return Err(conflict(Arc::clone(&self.catalog.sources[rival].name.file)));
         }
         self.catalog.get(source).map_err(DatumCause::InvalidSchema)
     }
 
     fn problem(&self, source: SourceId, cause: DatumCause) -> DatumProblem {
         let schema = Some(self.catalog.sources[source].name.clone());
-        DatumProblem { schema, cause }
+        DatumProblem::new(schema, cause)
     }
 
     /// The problem of a key or value whose schema is not among the user's; `None` if the user has given none.
     fn missing(&self, framing: Framing, id: SchemaId) -> Option<DatumProblem> {
         self.path.as_ref()?;
         self.path_problem.clone().or_else(|| {
-            let unread = self.catalog.sources.unread.clone();
+            let unread = self.catalog.sources.incompleteness();
             let cause = DatumCause::MissingSchema { framing, id, unread };
-            Some(DatumProblem { schema: None, cause })
+            Some(DatumProblem::new(None, cause))
         })
     }
 }

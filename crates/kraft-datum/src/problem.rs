@@ -46,6 +46,8 @@ pub struct DatumProblem {
     /// The schema; `None` if there is none, or if it is in an Avro container.
     pub(crate) schema: Option<SchemaName>,
     pub(crate) cause: DatumCause,
+    /// The name of the file for the keys or values of the topic, without its extension, if the remedy has that.
+    topic_stem: Option<Arc<str>>,
 }
 
 /// The language of a schema. If files differ only in their extensions, the first of these counts.
@@ -67,6 +69,14 @@ impl SchemaFormat {
             _ => return None,
         };
         Some((stem, format))
+    }
+
+    const fn extension(self) -> &'static str {
+        match self {
+            SchemaFormat::Avro => "avsc",
+            SchemaFormat::Protobuf => "proto",
+            SchemaFormat::Json => "json",
+        }
     }
 }
 
@@ -90,8 +100,10 @@ pub(crate) enum DatumCause {
         /// A sentence about a file that may have it, but was not read.
         unread: Option<Arc<str>>,
     },
-    /// This other file has a different schema for the same id or topic.
+    /// This other file has a different schema for the same topic.
     Conflict(Arc<str>),
+    /// This other schema has the same id, and the subject of the topic does not decide.
+    AmbiguousId(Arc<str>),
     /// The file cannot be used, for this reason.
     InvalidSchema(Arc<str>),
     /// No file defines this name.
@@ -195,6 +207,22 @@ impl DatumCause {
 }
 
 impl DatumProblem {
+    pub(crate) const fn new(schema: Option<SchemaName>, cause: DatumCause) -> DatumProblem {
+        DatumProblem {
+            schema,
+            cause,
+            topic_stem: None,
+        }
+    }
+
+    /// Lets the remedy name the file for the keys or the values of this topic, if such a file solves the problem.
+    pub fn set_topic(&mut self, topic: &[u8], is_key: bool) {
+        if let DatumCause::AmbiguousId(_) | DatumCause::AmbiguousMessage(_) | DatumCause::TooManyMessages = self.cause {
+            let part = if is_key { "key" } else { "value" };
+            self.topic_stem = Some(format!("{}-{part}", String::from_utf8_lossy(topic)).into());
+        }
+    }
+
     /// Whether the remedy is to change the schemas, as opposed to the keys or values.
     pub const fn is_about_schemas(&self) -> bool {
         self.cause.is_about_schemas()
@@ -231,15 +259,21 @@ impl DatumProblem {
 
     /// The text for a cause in the schemas.
     fn describe_schemas(&self, schema: &str, format: &str) -> String {
-        let (stem, file) = self
-            .schema
-            .as_ref()
-            .map_or(("", schema), |name| (&name.stem, &name.file));
-        let name_the_message = format!("Name the right one in the name of the file, as in {stem}@MESSAGE.proto");
+        let file = self.schema.as_ref().map_or(schema, |name| &name.file);
+        let stem = self.topic_stem.as_deref().unwrap_or("TOPIC-value");
+        let name_the_message = |example: &str| {
+            format!("Name the right one: put the schema into your folder of schemas as {stem}@{example}.proto")
+        };
         match &self.cause {
-            DatumCause::UnusablePath(text) => format!("{text}. Check the path, or download the schemas again"),
+            DatumCause::UnusablePath(text) => {
+                format!("{text}. Check the path, or download the schemas as in docs/schemas.md")
+            }
             DatumCause::MissingSchema { framing, id, unread } => describe_missing(*framing, *id, unread.as_deref()),
             DatumCause::Conflict(other) => format!("{file} differs from {other}. Remove one of them"),
+            DatumCause::AmbiguousId(other) => format!(
+                "{file} differs from {other}. Remove one of them, or put the right one into your folder of schemas as {stem}.{}",
+                self.format().extension()
+            ),
             DatumCause::InvalidSchema(reason) => {
                 format!("{file} is not usable as {format} schema: {reason}. Correct it, or download it again")
             }
@@ -248,15 +282,21 @@ impl DatumProblem {
             ),
             DatumCause::AmbiguousName(name) => format!(
                 "The type {name} of {schema} has several versions in the folder. \
-                 Download the registry's /schemas instead, or copy the right definition into {file}"
+                 Download the registry's schemas instead, or copy the right definition into {file}"
             ),
             DatumCause::UnknownMessage(name) => {
                 format!("{file} has no message {name}, or has several. Check that it is the right schema")
             }
             DatumCause::AmbiguousMessage([one, another]) => {
-                format!("Both {one} and {another} in {file} fit the bytes. {name_the_message}")
+                format!(
+                    "Both {one} and {another} in {file} fit the bytes. {}",
+                    name_the_message(one)
+                )
             }
-            _ => format!("{file} has too many messages to try each. {name_the_message}"),
+            _ => format!(
+                "{file} has too many messages to try each. {}",
+                name_the_message("MESSAGE")
+            ),
         }
     }
 
@@ -296,7 +336,7 @@ fn describe_missing(framing: Framing, id: SchemaId, unread: Option<&str>) -> Str
     let remedy = match (framing, id) {
         (Framing::SingleObject, _) => "Add the .avsc file that has this fingerprint".to_owned(),
         (Framing::Glue, _) | (_, SchemaId::GlobalId(_)) => format!("Download it, and {as_file}"),
-        _ => format!("Download the registry's /schemas again, or {as_file}"),
+        _ => format!("Download the registry's schemas again, or {as_file}"),
     };
     let unread = unread.map(|sentence| format!("{sentence}. ")).unwrap_or_default();
     format!("Schema {id} ({}) is missing. {unread}{remedy}", framing.name())

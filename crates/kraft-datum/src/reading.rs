@@ -10,8 +10,8 @@ use crate::model::tape::{DatumEvent, max_values};
 use crate::model::types::{DatumType, DatumTypeId, TypeTable};
 use crate::problem::{DatumCause, DatumDefect};
 use crate::protobuf::guess::likely_message;
-use crate::protobuf::reader::ProtobufReader;
-use crate::protobuf::selection::read_message;
+use crate::protobuf::reader::{ProtobufReader, UnknownFields};
+use crate::protobuf::selection::{MessageHints, read_message};
 use crate::protobuf::types::{FileId, MessageId};
 use crate::protobuf::wire::WireField;
 
@@ -65,12 +65,14 @@ pub(crate) struct DatumReader {
     pub(crate) values_read: usize,
     /// The number of values at which reading stops, however many bytes there are.
     pub(crate) value_limit: usize,
+    /// Whether the last Protobuf message has fields that its schema lacks.
+    has_unknown_fields: bool,
     versions: VersionSearch,
     wire_fields: Vec<WireField>,
 }
 
 impl DatumReader {
-    /// Reads the uncompressed `data` of a key or value. `message` is the Protobuf message that the user has named for its topic.
+    /// Reads the uncompressed `data` of a key or value.
     #[inline]
     pub(crate) fn read(
         &mut self,
@@ -78,7 +80,7 @@ impl DatumReader {
         schema: Schema,
         data: &[u8],
         framed: Option<&Framed>,
-        message: Option<&str>,
+        hints: MessageHints,
     ) -> Result<Reading, DatumCause> {
         match schema {
             Schema::Avro(root) => {
@@ -90,9 +92,18 @@ impl DatumReader {
                 let split = framed.map_or(Some((MessageType::Unnamed, data)), |framed| {
                     split_message_type(framed, data)
                 });
-                let (message_type, bytes) = split.ok_or(DatumDefect::UnknownMessage)?;
-                self.read_protobuf(catalog, file, &message_type, message, bytes)?;
-                Ok(Reading::of(ReadAs::Protobuf, bytes))
+                let result = match split {
+                    Some((message_type, bytes)) => self.read_protobuf(catalog, file, &message_type, hints, bytes),
+                    None => Err(DatumDefect::UnknownMessage.into()),
+                };
+                let is_prefixed = framed.is_some_and(|framed| framed.framing == Framing::Prefix);
+                match result {
+                    // The serializer of KafkaJS writes no message indexes.
+                    Err(cause) if is_prefixed && cause == DatumDefect::UnknownMessage.into() => {
+                        self.read_without_indexes(catalog, file, hints, data)
+                    }
+                    result => result,
+                }
             }
             Schema::Json if is_json(data) => Ok(Reading::of(ReadAs::Json, data)),
             Schema::Json => Err(DatumDefect::InvalidJson.into()),
@@ -129,15 +140,30 @@ impl DatumReader {
         result
     }
 
+    /// Reads Protobuf that directly follows its prefix. Any bytes might fit by chance, so the message must know all their fields.
+    fn read_without_indexes(
+        &mut self,
+        catalog: &mut Catalog,
+        file: FileId,
+        hints: MessageHints,
+        data: &[u8],
+    ) -> Result<Reading, DatumCause> {
+        match self.read_protobuf(catalog, file, &MessageType::Unnamed, hints, data) {
+            Ok(reading) if !self.has_unknown_fields => Ok(reading),
+            Err(cause) if cause.is_about_schemas() => Err(cause),
+            _ => Err(DatumDefect::UnknownMessage.into()),
+        }
+    }
+
     /// Reads Protobuf, and searches all files if an `Any` has a message that its schema does not import.
     fn read_protobuf(
         &mut self,
         catalog: &mut Catalog,
         file: FileId,
         message_type: &MessageType,
-        of_topic: Option<&str>,
+        hints: MessageHints,
         bytes: &[u8],
-    ) -> Result<(), DatumCause> {
+    ) -> Result<Reading, DatumCause> {
         loop {
             let max_values = self.max_values(bytes);
             let mut reader = ProtobufReader::new(
@@ -148,10 +174,11 @@ impl DatumReader {
                 &mut self.wire_fields,
                 &mut self.tape,
             );
-            let result = read_message(&mut reader, file, message_type, of_topic, &catalog.table);
+            let result = read_message(&mut reader, file, message_type, hints, &catalog.table);
             self.values_read += reader.values_read();
+            self.has_unknown_fields = reader.unknown != UnknownFields::NONE;
             if !(reader.has_unknown_any && catalog.complete_protobuf()) {
-                return result;
+                return result.map(|()| Reading::of(ReadAs::Protobuf, bytes));
             }
         }
     }

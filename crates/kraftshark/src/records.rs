@@ -11,7 +11,7 @@ use kraft_export::{PlainType, RecordDirection, RecordOutcome};
 use crate::arguments::{DirectionArgument, OutcomeArgument, RecordsArguments, TypeArgument};
 use crate::export::{self, ExportSummary, OUTPUT_BUFFER_SIZE, Output, has_time_range, is_live};
 use crate::pipe;
-use crate::progress::DelayedBar;
+use crate::progress_bar::BarFeed;
 
 /// The longest time for which a record from a live capture stays in the output buffer while packets keep arriving.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(200);
@@ -110,7 +110,7 @@ const fn plain_type(argument: TypeArgument) -> PlainType {
 fn print_records(reader: &mut RecordReader, is_live: bool) -> io::Result<u64> {
     let mut out = BufWriter::with_capacity(OUTPUT_BUFFER_SIZE, Output);
     let is_terminal = io::stdout().is_terminal();
-    let mut bar = Some(DelayedBar::new("Ctrl+C stops"));
+    let mut bar = BarFeed::new("Ctrl+C stops");
     let mut flushed_at = Instant::now();
     let mut count = 0;
     loop {
@@ -118,10 +118,6 @@ fn print_records(reader: &mut RecordReader, is_live: bool) -> io::Result<u64> {
         let is_last = step == ReadStep::End || pipe::should_stop(step == ReadStep::WouldBlock);
         if is_last {
             reader.finish();
-        }
-        // The bar would be drawn between the records.
-        if is_terminal && reader.has_records() {
-            bar = None;
         }
         count += reader.write_records(&mut out)?;
         if is_last {
@@ -132,8 +128,6 @@ fn print_records(reader: &mut RecordReader, is_live: bool) -> io::Result<u64> {
             out.flush()?;
             flushed_at = Instant::now();
         }
-        if let Some(bar) = &mut bar {
-            bar.update(reader.progress());
-        }
+        bar.update(reader.progress());
     }
 }

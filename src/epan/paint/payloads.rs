@@ -1,6 +1,7 @@
 //! Shows the payloads of records: keys, values, and values of headers. Below each are its schema id, its text, its decoded
 //! fields, and the items of a subdissector.
 
+use kraft_analysis::AnnotatedPdu;
 use kraft_datum::{Content, DatumDecoder, DecodedPayload, Payload};
 use kraft_protocol::bytes::{ByteRange, FieldNode, FieldValue};
 use kraft_protocol::decode::JsonShape;
@@ -96,7 +97,10 @@ impl<'p> Painter<'p> {
         let decoder = self.decoder.take().expect("payloads are not nested");
         let payload = self.payload_to_decode(role, node.payload(), level, decoder);
         let has_schemas = decoder.path().is_some();
-        let decoded = payload.map(|payload| decoder.decode(&payload)).unwrap_or_default();
+        let mut decoded = payload.map(|payload| decoder.decode(&payload)).unwrap_or_default();
+        if let Some(problem) = &mut decoded.problem {
+            self.read_topic_name(level, |topic| problem.set_topic(topic, role == PayloadRole::Key));
+        }
 
         let range = node.payload_range();
         if let Some(schema) = decoded.schema.filter(|_| shows_schema(&decoded, node.payload())) {
@@ -165,10 +169,23 @@ impl<'p> Painter<'p> {
         let of_topic = self
             .read_topic_name(level, |topic| decoder.topic_schema(topic, is_key))
             .flatten();
+        let find_numbering = |topic: &[u8]| {
+            decoder.path()?;
+            let AnnotatedPdu {
+                dissection,
+                pdu,
+                analysis,
+                ..
+            } = self.pdu;
+            dissection.message_numbering(pdu, topic, analysis.state())
+        };
         Some(Payload {
             bytes,
             headers,
             of_topic,
+            numbering: self
+                .read_topic_name(level, find_numbering)
+                .unwrap_or_else(|| find_numbering(b"")),
             value_limit: self
                 .datum_budget
                 .as_ref()

@@ -44,12 +44,21 @@ pub(crate) fn link(
     for (name, symbol) in linker.symbols {
         types.symbols.entry(name).or_default().push((id, symbol));
     }
+    let mut parts = HashSet::default();
+    for (message, declaration) in messages.iter().zip(&declared) {
+        let of_fields = message.fields.iter().filter_map(|field| match field.kind {
+            FieldKind::Message(id) | FieldKind::Group(id) => Some(id),
+            _ => None,
+        });
+        parts.extend(of_fields.filter(|id| *id != declaration.id));
+    }
     types.messages.extend(messages);
     let mut sorted = Vec::from_iter(&declared);
     sorted.sort_unstable_by_key(|message| &message.name);
     types.files.push(LinkedFile {
         sorted: sorted.iter().map(|message| message.id).collect(),
         by_short_name: short_names(&declared, &top_level, &file.types),
+        roots: top_level.iter().copied().filter(|id| !parts.contains(id)).collect(),
         top_level,
         visible,
         exported,

@@ -28,7 +28,7 @@ pub(crate) struct UnknownFields {
 }
 
 impl UnknownFields {
-    pub(super) const NONE: UnknownFields = UnknownFields {
+    pub(crate) const NONE: UnknownFields = UnknownFields {
         at_top_level: 0,
         nested: 0,
     };
@@ -52,7 +52,7 @@ pub(crate) struct ProtobufReader<'a> {
     /// The [values](Self::values_read) of the messages that were tried before.
     earlier_values: usize,
     max_values: usize,
-    unknown: UnknownFields,
+    pub(crate) unknown: UnknownFields,
     /// Whether an `Any` has named a message that is not known.
     pub(crate) has_unknown_any: bool,
 }

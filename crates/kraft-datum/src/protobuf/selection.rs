@@ -2,27 +2,35 @@
 
 use std::sync::Arc;
 
-use kraft_protocol::decode::schema_registry::MessageType;
+use kraft_protocol::decode::schema_registry::{MessageNumbering, MessageType};
 use smallvec::SmallVec;
 
 use super::reader::{ProtobufReader, UnknownFields};
-use super::types::{FileId, MessageId, MessageRole, ProtobufTypes};
+use super::types::{FileId, LinkedFile, MessageId, MessageRole, ProtobufTypes};
 use crate::model::types::TypeTable;
 use crate::problem::{DatumCause, DatumDefect};
 
-/// Reads the bytes of `reader` as the message that `message_type` names in `file`. `of_topic` is the message that the user
-/// has named for the topic. It applies where the wire leaves a choice.
+/// What decides between messages where the wire leaves a choice.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct MessageHints<'a> {
+    /// The message that the user has named for the topic.
+    pub(crate) name: Option<&'a str>,
+    /// That of the producer's library, if the capture shows it.
+    pub(crate) numbering: Option<MessageNumbering>,
+}
+
+/// Reads the bytes of `reader` as the message that `message_type` names in `file`.
 pub(crate) fn read_message(
     reader: &mut ProtobufReader,
     file: FileId,
     message_type: &MessageType,
-    of_topic: Option<&str>,
+    hints: MessageHints,
     table: &TypeTable,
 ) -> Result<(), DatumCause> {
     let types = reader.types;
-    let message = match (message_type, of_topic) {
-        (MessageType::Indexes(indexes), _) => return read_by_indexes(reader, file, indexes, of_topic),
-        (MessageType::Unnamed, None) => return read_best_fit(reader, &types[file].top_level, table),
+    let message = match (message_type, hints.name) {
+        (MessageType::Indexes(indexes), _) => return read_by_indexes(reader, file, indexes, hints, table),
+        (MessageType::Unnamed, None) => return read_best_fit(reader, &types[file], table),
         (&MessageType::Name(name), _) | (MessageType::Unnamed, Some(name)) => {
             find_by_name(types, file, name).ok_or_else(|| DatumCause::UnknownMessage(name.into()))?
         }
@@ -39,35 +47,46 @@ fn find_by_name(types: &ProtobufTypes, file: FileId, name: &str) -> Option<Messa
     by_full_name.or_else(|| *types[file].by_short_name.get(name)?)
 }
 
-/// Confluent's serializer for Java counts the messages that are written in the schema. Those for other languages also count
-/// the entries of maps. Nothing on the wire says which one was used. So the message that fits better applies.
-/// If both fit equally well, it is the one named by `of_topic`, or else Java's.
+/// If the indexes lead to two messages, depending on the [`MessageNumbering`], the one that fits better applies. If both fit
+/// equally well, only the hints decide.
 fn read_by_indexes(
     reader: &mut ProtobufReader,
     file: FileId,
     indexes: &[u32],
-    of_topic: Option<&str>,
+    hints: MessageHints,
+    table: &TypeTable,
 ) -> Result<(), DatumCause> {
     let types = reader.types;
-    let [written, counted] = [false, true].map(|counts_implied| follow(types, file, indexes, counts_implied));
-    let mut first = written.or(counted).ok_or(DatumDefect::UnknownMessage)?;
-    let Some(mut second) = counted.filter(|second| *second != first) else {
-        return reader.read(first).map(|_| ());
+    let (written, counted) = match [false, true].map(|counts_implied| follow(types, file, indexes, counts_implied)) {
+        [Some(written), Some(counted)] if written != counted => (written, counted),
+        [written, counted] => {
+            let only = written.or(counted).ok_or(DatumDefect::UnknownMessage)?;
+            return reader.read(only).map(|_| ());
+        }
     };
-    if of_topic.and_then(|name| find_by_name(types, file, name)) == Some(second) {
-        std::mem::swap(&mut first, &mut second);
-    }
 
-    let result = reader.read(first);
-    if result == Ok(UnknownFields::NONE) {
-        return Ok(());
+    let named = hints.name.and_then(|name| find_by_name(types, file, name));
+    let chosen = match (reader.read(written), reader.read(counted)) {
+        (Err(cause), Err(_)) => return Err(cause),
+        (Ok(_), Err(_)) => written,
+        (Err(_), Ok(_)) => counted,
+        (Ok(of_written), Ok(of_counted)) if of_written < of_counted => written,
+        (Ok(of_written), Ok(of_counted)) if of_counted < of_written => counted,
+        _ => match (named.filter(|id| [written, counted].contains(id)), hints.numbering) {
+            (Some(named), _) => named,
+            (None, Some(MessageNumbering::Written)) => written,
+            (None, Some(MessageNumbering::WithMapEntries)) => counted,
+            (None, None) => return Err(ambiguity([written, counted], types, table)),
+        },
+    };
+    if chosen == written {
+        reader.read(written)?;
     }
-    match (result, reader.read(second)) {
-        (Ok(unknown), Ok(other)) if other < unknown => Ok(()),
-        (Ok(_), _) => reader.read(first).map(|_| ()),
-        (Err(_), Ok(_)) => Ok(()),
-        (Err(cause), Err(_)) => Err(cause),
-    }
+    Ok(())
+}
+
+fn ambiguity(messages: [MessageId; 2], types: &ProtobufTypes, table: &TypeTable) -> DatumCause {
+    DatumCause::AmbiguousMessage(messages.map(|id| Arc::from(table[types[id].record].name())))
 }
 
 /// The message at the end of a path of indexes.
@@ -83,13 +102,18 @@ fn follow(types: &ProtobufTypes, file: FileId, indexes: &[u32], counts_implied: 
     selected.filter(|id| types[*id].role != MessageRole::MapEntry)
 }
 
-/// Reads the first message if it knows all fields, and otherwise the only one that knows the most.
-fn read_best_fit(reader: &mut ProtobufReader, messages: &[MessageId], table: &TypeTable) -> Result<(), DatumCause> {
-    let [first, others @ ..] = messages else {
+/// Reads the only message that knows the most fields. If the first one knows all, it only competes with those that are no part of
+/// another message.
+fn read_best_fit(reader: &mut ProtobufReader, file: &LinkedFile, table: &TypeTable) -> Result<(), DatumCause> {
+    let [first, others @ ..] = &file.top_level[..] else {
         return Err(DatumCause::InvalidSchema("it has no message".into()));
     };
     let of_first = reader.read(*first);
-    if others.is_empty() || of_first == Ok(UnknownFields::NONE) {
+    let others = match of_first {
+        Ok(UnknownFields::NONE) => file.roots.strip_prefix(&[*first]).unwrap_or(&file.roots),
+        _ => others,
+    };
+    if others.is_empty() {
         return of_first.map(|_| ());
     }
 
@@ -111,10 +135,9 @@ fn read_best_fit(reader: &mut ProtobufReader, messages: &[MessageId], table: &Ty
         best.push(message);
     }
 
-    let name = |id: MessageId| Arc::from(table[reader.types[id].record].name());
     match best[..] {
         [] => of_first.map(|_| ()),
         [only] => reader.read(only).map(|_| ()),
-        [one, another, ..] => Err(DatumCause::AmbiguousMessage([name(one), name(another)])),
+        [one, another, ..] => Err(ambiguity([one, another], reader.types, table)),
     }
 }

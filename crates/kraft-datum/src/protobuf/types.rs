@@ -14,7 +14,7 @@ use crate::model::types::{DatumType, DatumTypeId, TypeTable};
 pub(crate) struct FileId(pub(super) usize);
 
 /// The position of a message in [`ProtobufTypes`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct MessageId(pub(super) usize);
 
 impl MessageId {
@@ -37,6 +37,8 @@ pub(crate) struct ProtobufTypes {
 pub(crate) struct LinkedFile {
     /// The messages at the top level, in their order.
     pub(super) top_level: Vec<MessageId>,
+    /// Those of them that are not the type of a field in another message of the file.
+    pub(super) roots: Vec<MessageId>,
     /// All messages, sorted by their full names.
     pub(super) sorted: Vec<MessageId>,
     /// The messages by their names without a scope. `None` stands for a name that several nested messages have.

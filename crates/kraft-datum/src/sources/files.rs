@@ -23,7 +23,7 @@ pub(crate) fn read_schemas(path: &Path) -> Result<Sources, String> {
         add_folder(path, &mut sources);
     } else {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        sources.add_only_file(&name, &read_text(path).map_err(describe)?)?;
+        sources.add_only_file(without_text_extension(&name), &read_text(path).map_err(describe)?)?;
     }
     Ok(sources)
 }
@@ -59,7 +59,12 @@ fn add_folder(folder: &Path, sources: &mut Sources) {
 }
 
 fn add_entry(path: &str, entry: &DirEntry, sources: &mut Sources) {
+    let path = without_text_extension(path);
     if SchemaFormat::of_file(path).is_none() {
+        let name = entry.file_name().to_string_lossy();
+        if entry.file_type().is_file() && name.split('.').next().is_some_and(|stem| stem.parse::<u64>().is_ok()) {
+            sources.note_unread(format!("{path} was skipped because of its extension"));
+        }
         return;
     }
     // Opening a named pipe would block.
@@ -72,6 +77,13 @@ fn add_entry(path: &str, entry: &DirEntry, sources: &mut Sources) {
         Ok(text) => sources.add_file(path, Ok(&text)),
         Err(error) => sources.add_file(path, Err(format!("it cannot be read ({error})"))),
     }
+}
+
+/// `1.proto` for `1.proto.txt`. Notepad adds that extension, and Windows hides it.
+fn without_text_extension(path: &str) -> &str {
+    let rest = path.strip_suffix(".txt");
+    rest.filter(|rest| SchemaFormat::of_file(rest).is_some())
+        .unwrap_or(path)
 }
 
 fn read_text(path: &Path) -> io::Result<String> {

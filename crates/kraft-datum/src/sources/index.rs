@@ -14,7 +14,11 @@ use super::responses::{FileContent, Response, read_content};
 use super::source::{Reference, Source, SourceId};
 use crate::problem::SchemaFormat;
 
-/// The file for those keys or values of a topic that name no schema.
+/// Says why a list is of no use.
+const LACKS_IDS: &str =
+    "lists schemas without their ids, as Apicurio's /schemas does, so each version in /subjects has to be saved";
+
+/// The keys or the values of a topic, for which there is a file or a subject.
 #[derive(Clone, Copy, Debug)]
 pub struct TopicSchema(usize);
 
@@ -23,13 +27,15 @@ pub struct TopicSchema(usize);
 enum Key {
     Id(SchemaId),
     Topic(usize),
+    /// An id among those that the subject of a topic has. Each context of a registry counts its ids from 1.
+    IdInTopic(u64, usize),
 }
 
 /// How much a claim to a [`Key`] counts. The lowest one wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
-    /// A registry's response says so, for its default context or for another one.
-    Registry { has_context: bool },
+    /// A registry's response says so.
+    Registry,
     /// The name of a file says so. Files that name their message come first, and then those outside subfolders.
     File {
         lacks_message: bool,
@@ -61,7 +67,9 @@ pub(crate) struct Sources {
     /// The `.proto` files by their names, each with its path.
     by_file_name: HashMap<String, Vec<(String, SourceId)>>,
     /// A sentence about the first file that could have had more schemas.
-    pub(crate) unread: Option<Arc<str>>,
+    unread: Option<Arc<str>>,
+    /// The number of schemas in all lists.
+    listed: usize,
 }
 
 impl Sources {
@@ -83,7 +91,12 @@ impl Sources {
         let content = read_content(text, format).map_err(|reason| format!("is not usable: {reason}"))?;
         self.add_content(name, format, Ok(content));
         if self.by_key.is_empty() && format != SchemaFormat::Avro {
-            return Err("has no schema with an id".to_owned());
+            return Err(if self.listed > 0 {
+                LACKS_IDS
+            } else {
+                "has no schema with an id"
+            }
+            .to_owned());
         }
         Ok(())
     }
@@ -93,10 +106,32 @@ impl Sources {
         self.unread.get_or_insert(sentence.into());
     }
 
+    /// A sentence about why some schemas may be missing.
+    pub(crate) fn incompleteness(&self) -> Option<Arc<str>> {
+        /// The default of Confluent's `schema.search.default.limit`.
+        const PAGE_SIZE: usize = 1000;
+
+        let is_cut = self.listed > 0 && self.listed.is_multiple_of(PAGE_SIZE);
+        let of_pages = || {
+            format!(
+                "The registry returns pages of 1,000 schemas, so add &offset={} for the next",
+                self.listed
+            )
+        };
+        self.unread.clone().or_else(|| is_cut.then(|| of_pages().into()))
+    }
+
     fn add_content(&mut self, path: &str, format: SchemaFormat, content: Result<FileContent, String>) {
         let file = FileName::new(path, format);
         let id = match content {
             Ok(FileContent::List(responses)) => {
+                self.listed += responses.len();
+                if responses
+                    .iter()
+                    .any(|response| response.id.is_none() && response.guid.is_none())
+                {
+                    self.note_unread(format!("{path} {LACKS_IDS}"));
+                }
                 for response in responses {
                     self.add_response(response, &file, true);
                 }
@@ -114,14 +149,14 @@ impl Sources {
     /// Adds a schema of a response. Returns `None` if its format is not known.
     fn add_response(&mut self, response: Response, file: &FileName, is_in_list: bool) -> Option<SourceId> {
         let mut source = file.source(response.format()?, Ok(response.schema.into()));
+        let context = response.subject.as_deref().map_or("", context_of);
         if is_in_list {
             let stem = response.id.map(|id| id.to_string()).or(response.guid.clone())?;
-            source.name.file = format!("schema {stem} in {}", file.path).into();
+            source.name.file = format!("schema {context}{stem} in {}", file.path).into();
             source.name.stem = stem.into();
         }
         source.number = response.id.or(source.number);
         source.references = response.references.unwrap_or_default();
-        let context = response.subject.as_deref().map_or("", context_of);
         for reference in &mut source.references {
             if context_of(&reference.subject).is_empty() {
                 reference.subject.insert_str(0, context);
@@ -134,15 +169,16 @@ impl Sources {
             .map(|found| found.source)
             .filter(|id| is_in_list && is_same(&self[*id], &source));
         let id = known.unwrap_or_else(|| self.push(source));
-        let rank = Rank::Registry {
-            has_context: !context.is_empty(),
-        };
+        let subject = response.subject.as_deref().map(|subject| &subject[context.len()..]);
+        if let (Some(number), Some(topic)) = (response.id, subject.and_then(|subject| self.add_topic(subject))) {
+            self.claim(Key::IdInTopic(number, topic.0), id, Rank::Registry, None);
+        }
         let guid = response.guid.and_then(|guid| Uuid::try_parse(&guid).ok());
         for schema_id in [response.id.map(SchemaId::Number), guid.map(SchemaId::Uuid)]
             .into_iter()
             .flatten()
         {
-            self.claim(Key::Id(schema_id), id, rank, None);
+            self.claim(Key::Id(schema_id), id, Rank::Registry, None);
         }
         if let (Some(subject), Some(version)) = (response.subject, response.version) {
             self.by_subject.entry(subject).or_default().insert(version, id);
@@ -162,19 +198,12 @@ impl Sources {
             depth: file.folder.matches('/').count(),
             format: file.format,
         };
-        let next_topic = TopicSchema(self.key_topics.len() + self.value_topics.len());
         let keys = if let Some(number) = file.number() {
             vec![Key::Id(SchemaId::Number(number)), Key::Id(SchemaId::GlobalId(number))]
         } else if let Ok(uuid) = Uuid::try_parse(file.stem) {
             vec![Key::Id(SchemaId::Uuid(uuid))]
-        } else if let Some(topic) = file.stem.strip_suffix("-key") {
-            vec![Key::Topic(self.key_topics.entry(topic.into()).or_insert(next_topic).0)]
-        } else if let Some(topic) = file.stem.strip_suffix("-value") {
-            vec![Key::Topic(
-                self.value_topics.entry(topic.into()).or_insert(next_topic).0,
-            )]
         } else {
-            Vec::new()
+            Vec::from_iter(self.add_topic(file.stem).map(|topic| Key::Topic(topic.0)))
         };
         for key in keys {
             self.claim(key, id, rank, file.message);
@@ -186,6 +215,17 @@ impl Sources {
                 .or_default()
                 .push((file.path.to_owned(), id));
         }
+    }
+
+    /// The keys or values that a name such as `orders-value` stands for. Returns `None` for any other name.
+    fn add_topic(&mut self, name: &str) -> Option<TopicSchema> {
+        let next = TopicSchema(self.key_topics.len() + self.value_topics.len());
+        let (topics, topic) = match name.rsplit_once('-')? {
+            (topic, "key") => (&mut self.key_topics, topic),
+            (topic, "value") => (&mut self.value_topics, topic),
+            _ => return None,
+        };
+        Some(*topics.entry(topic.into()).or_insert(next))
     }
 
     fn claim(&mut self, key: Key, source: SourceId, rank: Rank, message: Option<&str>) {
@@ -226,6 +266,16 @@ impl Sources {
 
     pub(crate) fn find_for_topic(&self, topic: TopicSchema) -> Option<&Found> {
         self.by_key.get(&Key::Topic(topic.0))
+    }
+
+    /// The only schema with this id that the subject of a topic has, or else the only file for that topic.
+    pub(crate) fn settle(&self, id: SchemaId, topic: TopicSchema) -> Option<SourceId> {
+        let of_subject = match id {
+            SchemaId::Number(number) => self.by_key.get(&Key::IdInTopic(number, topic.0)),
+            _ => None,
+        };
+        let mut claims = [of_subject, self.find_for_topic(topic)].into_iter().flatten();
+        claims.find(|found| found.rival.is_none()).map(|found| found.source)
     }
 
     /// The schema that a reference means. Returns `None` if no response has its subject, so that the files must be searched.

@@ -31,13 +31,14 @@ fn a_schema_is_the_same_however_it_is_saved() {
     let utf16 = Vec::from_iter(with_mark.encode_utf16().flat_map(u16::to_le_bytes));
     let windows_1252 = [b"{\"doc\": \"K\xf6ln\", ", &AVRO_SCHEMA.as_bytes()[1..]].concat();
     let with_comments = format!("/* License */ // of the file\n{AVRO_SCHEMA}");
-    let files: [(&str, &[u8]); 7] = [
+    let files: [(&str, &[u8]); 8] = [
         ("1.avsc", with_mark.as_bytes()),
         ("1.avsc", &utf16),
         ("1.avsc", &windows_1252),
         ("1.avsc", with_comments.as_bytes()),
         ("1.AVSC", AVRO_SCHEMA.as_bytes()),
         ("1.json", AVRO_SCHEMA.as_bytes()),
+        ("1.avsc.txt", AVRO_SCHEMA.as_bytes()),
         ("avro/shop/1.avsc", AVRO_SCHEMA.as_bytes()),
     ];
     for file in files {
@@ -123,4 +124,10 @@ fn a_response_may_be_given_as_a_file_of_any_name() {
         );
         assert_problem(order.json(&mut decoder), reason);
     }
+}
+
+#[test]
+fn a_file_with_another_extension_is_named_if_its_schema_is_missing() {
+    let result = decode_order("schemas-extension", &[("1.avro", AVRO_SCHEMA.as_bytes())]);
+    assert_problem(result, "1.avro was skipped because of its extension");
 }

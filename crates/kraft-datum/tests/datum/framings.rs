@@ -200,6 +200,7 @@ fn the_caller_can_lower_the_limits() {
             bytes: &order.value,
             headers: SchemaHeaders::none(false),
             of_topic: None,
+            numbering: None,
             value_limit: 1,
         };
         let has_content = decoder.decode(&payload).content.is_some();

@@ -1,6 +1,7 @@
 //! Tests which message of a `.proto` file a key or value is read as.
 
 use kraft_datum::DatumDecoder;
+use kraft_protocol::decode::schema_registry::MessageNumbering;
 use kraft_testing::avro::prefixed;
 use kraft_testing::payloads::Sample;
 use serde_json::{Value as Json, json};
@@ -17,12 +18,18 @@ fn decode(files: &[(&str, &str)], value: &[u8]) -> Result<Json, String> {
 }
 
 #[test]
-fn the_first_message_applies_if_it_has_all_fields_and_otherwise_the_one_that_fits() {
-    let files = [("t-value.proto", SHOP)];
+fn the_first_message_does_not_compete_with_its_own_parts() {
+    let schema =
+        "syntax = 'proto3'; message Order { string id = 1; Money total = 2; } message Money { string currency = 1; }";
     assert_eq!(
-        decode(&files, b"\x0a\x03EUR"),
-        Ok(json!({"currency": "EUR", "cents": 0}))
+        decode(&[("t-value.proto", schema)], b"\x0a\x01a"),
+        Ok(json!({"id": "a"}))
     );
+}
+
+#[test]
+fn the_only_message_that_fits_best_applies() {
+    let files = [("t-value.proto", SHOP)];
     let order = json!({"customer": "Ann", "total": {"currency": "", "cents": 5}, "id": 0});
     assert_eq!(decode(&files, b"\x0a\x03Ann\x1a\x02\x10\x05"), Ok(order));
 
@@ -43,12 +50,14 @@ fn messages_that_fit_equally_well_are_not_guessed() {
         "message Empty {} message Paid { optional int32 paid = 1; } message Refunded { optional int32 refunded = 1; }";
     assert_problem(
         decode(&[("t-value.proto", schema)], b"\x08\x05"),
-        "Both Paid and Refunded in t-value.proto fit the bytes. Name the right one in the name of the file, as in t-value@MESSAGE.proto",
+        "Both Paid and Refunded in t-value.proto fit the bytes. Name the right one: put the schema into your folder of schemas as t-value@Paid.proto",
     );
-    assert_problem(
-        decode(&[("t-value.proto", SHOP)], b"\x0a\x03Ann\x20\x01"),
-        "Both shop.Money and shop.Order",
-    );
+    for value in [&b"\x0a\x03Ann"[..], b"\x0a\x03Ann\x20\x01"] {
+        assert_problem(
+            decode(&[("t-value.proto", SHOP)], value),
+            "Both shop.Money and shop.Order",
+        );
+    }
 }
 
 #[test]
@@ -77,7 +86,6 @@ fn message_indexes_count_the_entries_of_maps_only_if_that_fits_better() {
         )
     };
     assert_eq!(nested(0, b"\x08\x05"), Ok(json!({"refunded": 5, "reason": ""})));
-    assert_eq!(nested(1, b"\x08\x05"), Ok(json!({"paid": 5})));
     assert_eq!(nested(2, b"\x08\x05"), Ok(json!({"paid": 5})));
     assert_eq!(
         nested(1, b"\x08\x05\x12\x01a"),
@@ -86,12 +94,23 @@ fn message_indexes_count_the_entries_of_maps_only_if_that_fits_better() {
 }
 
 #[test]
-fn the_user_may_name_the_message_if_indexes_fit_two() {
+fn only_the_user_or_the_library_decides_if_indexes_fit_two_messages() {
     // This is a Payment from Java, and a Refund from Python.
     let value = prefixed(1, b"\x04\x00\x02\x08\x05");
+    let written_by = |numbering| {
+        let mut sample = Sample::of(&value[..]);
+        sample.numbering = Some(numbering);
+        sample.json(&mut DatumDecoder::with_files([("1.proto", LEDGER)]))
+    };
+    assert_eq!(written_by(MessageNumbering::Written), Ok(json!({"paid": 5})));
+    assert_eq!(
+        written_by(MessageNumbering::WithMapEntries),
+        Ok(json!({"refunded": 5, "reason": ""}))
+    );
+
     let with_copy = |name| decode(&[("1.proto", LEDGER), (name, LEDGER)], &value);
     for name in ["other.proto", "t-value.proto", "t-value@Ledger.proto"] {
-        assert_eq!(with_copy(name), Ok(json!({"paid": 5})), "{name}");
+        assert_problem(with_copy(name), "Both Ledger.Payment and Ledger.Refund in 1.proto");
     }
     assert_eq!(with_copy("t-value@Payment.proto"), Ok(json!({"paid": 5})));
     assert_eq!(
@@ -135,4 +154,30 @@ fn an_any_has_the_fields_of_its_content_if_that_has_one_definition() {
         "0803"
     );
     assert_eq!(content(&[], "/p.Sold", b"\x0a\x00"), "0a00");
+}
+
+#[test]
+fn a_message_without_indexes_must_fit_exactly() {
+    let files = [("1.proto", "syntax = 'proto3'; message User { string name = 1; }")];
+    assert_eq!(decode(&files, &prefixed(1, b"\x0a\x03Ann")), Ok(json!({"name": "Ann"})));
+    assert_eq!(decode(&files, &prefixed(1, b"")), Ok(json!({"name": ""})));
+    assert_problem(
+        decode(&files, &prefixed(1, b"\x0a\x03Ann\x10\x01")),
+        "no message with its message indexes",
+    );
+}
+
+#[test]
+fn the_imports_that_registries_have_built_in_are_known() {
+    for (import, name) in [
+        ("type/variant", "Variant"),
+        ("types/decimal", "Decimal"),
+        ("type/decimal", "Decimal"),
+    ] {
+        let schema = format!(
+            "syntax = 'proto3'; import 'confluent/{import}.proto'; message M {{ confluent.type.{name} a = 1; }}"
+        );
+        let decoded = decode(&[("t-value.proto", &schema)], b"\x0a\x00").expect(import);
+        assert_eq!(decoded["a"]["value"], "");
+    }
 }

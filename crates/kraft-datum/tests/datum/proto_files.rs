@@ -175,6 +175,12 @@ fn each_built_in_file_is_valid() {
         .skip(1);
     let mut count = 0;
     for (path, text) in sections.filter_map(|section| section.split_once('\n')) {
+        // An alias has the types of the file that it imports.
+        let text = if path == "confluent/types/decimal.proto" {
+            "package confluent.type;\nmessage Decimal {"
+        } else {
+            text
+        };
         let word_after = |keyword: &str| text.split_once(keyword)?.1.split([';', ' ']).next();
         let package = word_after("package ").expect("it has a package");
         let name = word_after("\nmessage ")
@@ -184,7 +190,7 @@ fn each_built_in_file_is_valid() {
         assert_eq!(decode(&schema, b""), Ok(json!({})), "{path}");
         count += 1;
     }
-    assert_eq!(count, 29);
+    assert_eq!(count, 31);
 }
 
 #[test]

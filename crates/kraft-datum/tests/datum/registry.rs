@@ -126,11 +126,7 @@ fn the_response_for_one_schema_counts_by_its_content_and_by_its_name() {
 #[test]
 fn two_registries_with_the_same_id_are_not_mixed_up() {
     let [as_int, as_long] = [r#""int""#, r#""long""#];
-    let one = json!([
-        entry("a", 1, 1, as_int),
-        entry("b", 1, 1, as_int),
-        entry(":.staging:a", 1, 1, r#""boolean""#)
-    ]);
+    let one = json!([entry("a", 1, 1, as_int), entry("b", 1, 1, as_int)]);
     assert_eq!(
         decode(&[("one.json", one.clone()), ("copy.json", one.clone())], by_id(1, &[0])),
         Ok(json!(0))
@@ -142,6 +138,45 @@ fn two_registries_with_the_same_id_are_not_mixed_up() {
         ),
         "schema 1 in one.json differs from schema 1 in two.json",
     );
+}
+
+#[test]
+fn the_subject_of_the_topic_or_its_file_decides_between_contexts() {
+    let [as_int, as_boolean] = [r#""int""#, r#""boolean""#];
+    let list = |subjects: [&str; 2]| {
+        let entries = json!([entry(subjects[0], 1, 1, as_int), entry(subjects[1], 1, 1, as_boolean)]);
+        ("schemas.json", entries)
+    };
+    let decode = |files: &[(&str, Json)]| decode(files, by_id(1, &[0]));
+    assert_eq!(decode(&[list(["t-value", ":.staging:u-value"])]), Ok(json!(0)));
+    assert_eq!(decode(&[list(["t-key", ":.staging:t-value"])]), Ok(json!(false)));
+    for subjects in [["t-value", ":.staging:t-value"], ["shop.Order", ":.staging:u-value"]] {
+        assert_problem(
+            decode(&[list(subjects)]),
+            "schema 1 in schemas.json differs from schema :.staging:1 in schemas.json. Remove one of them, or put the right one \
+             into your folder of schemas as t-value.avsc",
+        );
+        assert_eq!(
+            decode(&[list(subjects), ("t-value.avsc", json!("boolean"))]),
+            Ok(json!(false))
+        );
+    }
+}
+
+#[test]
+fn a_list_that_cannot_have_all_schemas_says_what_to_download_instead() {
+    let page = |ids: std::ops::Range<u32>| Json::from_iter(ids.map(|id| entry("a", id, id, r#""int""#)));
+    let missing = |files: &[(&str, Json)]| decode(files, by_id(5000, &[0]));
+    assert_problem(missing(&[("a.json", page(0..1000))]), "add &offset=1000");
+    let complete = missing(&[("a.json", page(0..1000)), ("b.json", page(1000..1001))]);
+    assert!(!complete.expect_err("it is missing").contains("offset"));
+    assert_problem(
+        missing(&[("a.json", json!([{"schema": "\"int\""}]))]),
+        "each version in /subjects",
+    );
+
+    let descriptor = json!([{"id": 5000, "schemaType": "PROTOBUF", "schema": "ChBzaG9w"}]);
+    assert_problem(missing(&[("a.json", descriptor)]), "format=ignore_extensions");
 }
 
 #[test]

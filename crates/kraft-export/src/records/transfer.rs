@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use kraft_analysis::{Dissection, Pdu};
 use kraft_protocol::bytes::{StructView, WorkBudget};
+use kraft_protocol::decode::schema_registry::MessageNumbering;
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FETCH_RESPONSE};
 use kraft_protocol::util::text::kafka_uuid;
@@ -68,6 +69,8 @@ pub(super) struct ExportedTopic {
     pub(super) name: String,
     /// Whether `name` is an id.
     pub(super) is_id: bool,
+    /// How its records number the messages of a Protobuf schema, if the capture tells.
+    pub(super) numbering: Option<MessageNumbering>,
 }
 
 /// The batches for one partition.
@@ -210,6 +213,7 @@ impl RecordMessage<'_> {
         let topic = Arc::new(ExportedTopic {
             name: String::from_utf8_lossy(&name).into_owned(),
             is_id,
+            numbering: self.dissection.message_numbering(self.pdu, &name, state),
         });
         for entry in with_records {
             transfer.partitions.push(PartitionBatches {

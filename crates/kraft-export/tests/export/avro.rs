@@ -15,7 +15,7 @@ const SCHEMAS: &str = "captures/records/avro.schemas";
 fn the_library_fails_at_once_for_a_missing_schema_folder() {
     let reader = Reader::new().file(in_repository(CAPTURE)).schemas("no-such-folder");
     let error = reader.allow_incomplete().records().err().map(|error| error.to_string());
-    let expected = "no-such-folder does not exist. Check the path, or download the schemas again";
+    let expected = "no-such-folder does not exist. Check the path, or download the schemas as in docs/schemas.md";
     assert_eq!(error.as_deref(), Some(expected));
 }
 

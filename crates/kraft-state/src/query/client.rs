@@ -1,6 +1,7 @@
 //! The connections, the role and the library of a client.
 
 use foldhash::HashSet;
+use kraft_protocol::decode::schema_registry::MessageNumbering;
 use kraft_protocol::util::{ConnectionId, Endpoint, Name, PduRef};
 
 use crate::facts::{ClientKey, Library, node_id_in};
@@ -80,5 +81,20 @@ impl State {
     pub fn shown_library_of(&self, client: ClientKey) -> Option<Library> {
         let announced = self.clients.get(client).and_then(|client| client.library);
         announced.or_else(|| Library::detect(&self.names.bytes(client.id?)))
+    }
+
+    /// How the Protobuf serializer for the language of a producer numbers messages. `None` if the capture does not tell.
+    pub fn numbering_of(&self, producer: ClientKey) -> Option<MessageNumbering> {
+        let connection = self.clients.get(producer).and_then(|client| client.connections.last());
+        let software = connection.and_then(|id| self.connections.all.get(id.0)?.session.software);
+        let is_javascript =
+            software.is_some_and(|name| self.names.bytes(name).starts_with(b"confluent-kafka-javascript"));
+        match self.shown_library_of(producer)? {
+            Library::Java => Some(MessageNumbering::Written),
+            // JavaScript has several serializers.
+            Library::KafkaJs | Library::Other => None,
+            _ if is_javascript => None,
+            _ => Some(MessageNumbering::WithMapEntries),
+        }
     }
 }

@@ -21,15 +21,33 @@ pub enum MessageType<'a> {
     Unnamed,
 }
 
+/// How a serializer counts the nested messages in its [indexes](MessageType::Indexes). Nothing in a record says that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageNumbering {
+    /// Only the messages that are written in the schema, like Confluent's serializer for Java.
+    Written,
+    /// Also the entries of maps, like those for Python, Go and .NET.
+    WithMapEntries,
+}
+
 /// Splits the uncompressed `data` of a key or value into its type and the message itself. Returns `None` if the type is not
 /// written as the framing requires, so that it cannot be Protobuf.
 pub fn split_message_type<'a>(framed: &Framed<'a>, data: &'a [u8]) -> Option<(MessageType<'a>, &'a [u8])> {
     let header = framed.message_header;
     match framed.framing {
         Framing::Prefix | Framing::LongPrefix => split_name(data).or_else(|| split_indexes(data)),
-        Framing::ConfluentHeader | Framing::ApicurioHeader if header.is_empty() => Some((MessageType::Unnamed, data)),
+        Framing::ConfluentHeader if header.is_empty() => Some((MessageType::Unnamed, data)),
+        Framing::ApicurioHeader if header.is_empty() => split_name(data).or(Some((MessageType::Unnamed, data))),
         Framing::ConfluentHeader => Some((split_indexes(header)?.0, data)),
-        Framing::ApicurioHeader => Some((MessageType::Name(as_name(header)?), data)),
+        Framing::ApicurioHeader => {
+            let name = as_name(header)?;
+            // From version 3 on, the name is also written before the message, without its package.
+            let message = match split_name(data) {
+                Some((MessageType::Name(short), message)) if name.ends_with(short) => message,
+                _ => data,
+            };
+            Some((MessageType::Name(name), message))
+        }
         Framing::Glue => {
             let mut reader = ByteReader::from_slice(data);
             let position = reader.varint().ok()?.value;

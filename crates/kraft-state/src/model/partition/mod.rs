@@ -12,6 +12,7 @@ pub(crate) mod reader_account;
 pub(crate) mod replicas;
 pub(crate) mod topic;
 mod transactions;
+mod writers;
 
 use kraft_protocol::util::{Cache, Name, Overflow, StableMap, limits};
 
@@ -25,6 +26,7 @@ use self::producer_account::ProducerAccounts;
 use self::reader_account::ReaderAccounts;
 use self::replicas::ReplicaSets;
 use self::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
+use self::writers::TopicWriters;
 use crate::facts::{ClientKey, TopicPartition};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
@@ -43,6 +45,8 @@ pub struct PartitionState {
     pub unanswered_fetches: Cache<(ClientKey, Name), (), MAX_PAIRS>,
     /// The partitions that each client produces to.
     pub produced: ProducedPartitions,
+    /// What the libraries of each topic's producers tell about its records.
+    pub writers: TopicWriters,
     /// The delivery counts of consumers, followers and share groups. They are only kept for a report.
     pub reader_accounts: ReaderAccounts,
     /// The delivery counts of producers. They are only kept for a report.
