@@ -56,7 +56,7 @@ pub(crate) enum Detail {
     Key(Name),
     /// A partition while its topic has this id.
     TopicId([u8; 16]),
-    /// The admin requests for a config resource or a group, by the hash of its type and name.
+    /// The admin requests for a config resource, a group or a [subject](kraft_state::facts::Subject), by its hash.
     Resource(u64),
     /// The requests for a topic or a partition. This and `Resource` must sort last.
     Target(TopicPartition),

@@ -72,6 +72,8 @@ pub struct Engine {
     /// For each component and symptom, the past episodes of all its topics and partitions, and the last frame of the
     /// latest episode.
     across_targets: Cache<(Component, &'static str), (EpisodeWindow, u32), MAX_EPISODES>,
+    /// For an API key and a detail, the components whose episodes the success of any other one ends.
+    sharers: Cache<(i16, Detail), Vec<Component>, MAX_EPISODES>,
     /// The allocation of the episode that ended last, which the next episode reuses. Some symptoms open and end an
     /// episode for each message.
     spare: Option<Arc<Episode>>,
@@ -157,6 +159,11 @@ impl Engine {
         episodes
             .take_while(|episode| matches!(episode.failure.detail, Detail::Resource(_) | Detail::Target(_)))
             .any(|episode| episode.failure.persistence() != Persistence::Damage)
+    }
+
+    /// The components that have [shared](recorder::Recorder::share) a detail of an API.
+    pub(crate) fn sharers_of(&self, api: i16, detail: Detail) -> Vec<Component> {
+        self.sharers.get(&(api, detail)).cloned().unwrap_or_default()
     }
 
     /// An open episode of a component as a whole with this symptom.

@@ -62,6 +62,17 @@ impl<'a> Recorder<'a> {
         self.engine.outages.record_response(server, since, self.state.now)
     }
 
+    /// Lets the checks of other components find the episode that a component has for a detail of an API.
+    pub(crate) fn share(&mut self, api: i16, detail: Detail, component: Component) {
+        /// A script may start a tool again and again.
+        const MAX_SHARERS: usize = 1000;
+
+        let sharers = self.engine.sharers.entry((api, detail));
+        if sharers.len() < MAX_SHARERS && !sharers.contains(&component) {
+            sharers.push(component);
+        }
+    }
+
     /// Counts a failure that gets no episode because there are too many, like one whose episode is evicted.
     pub(crate) fn count_untracked_failure(&mut self) {
         self.engine.evicted_episodes.serious += 1;

@@ -172,10 +172,17 @@ fn can_explain(culprit: &JudgedEpisode, victim: &JudgedEpisode, entity: Entity) 
         // One error response may be both a failed request and damage.
         let has_same_error = victim.episode.failure.attributes.error == culprit.episode.failure.attributes.error;
         let is_same_response = has_same_error && victim.described().frames.is_subset_of(&culprit.described().frames);
-        // Records that are lost for one reason are not lost because of another, and the same holds for an invalid request.
-        let has_own_reason = victim.is_damage() || (victim.is_mistake() && !has_same_error);
-        let shares_target = matches!(entity, Entity::Partition(_)) && !has_own_reason;
-        return is_same_response || shares_target || matches!(entity, Entity::Group(_));
+        // An invalid request is not invalid because of another one, unless that is the same client's mistake in another API.
+        let is_other_client = culprit.episode.client() != victim.episode.client();
+        let is_other_reason = !has_same_error || culprit.component == victim.component;
+        let is_own_mistake = victim.is_mistake() && (is_other_client || is_other_reason);
+        return is_same_response
+            || match entity {
+                // Records that are lost for one reason are not lost because of another.
+                Entity::Partition(_) => !is_own_mistake && !victim.is_damage(),
+                Entity::Group(_) => !(victim.is_mistake() && is_other_client),
+                _ => false,
+            };
     }
     // A producer that gives up records causes nothing else. But the errors that it gets for them belong to its entry.
     let has_given_up =
@@ -222,6 +229,10 @@ impl<'a> Incident<'a> {
             return false;
         }
 
+        if self.precedes(other) {
+            return false;
+        }
+
         // Retransmissions and queues may delay responses for a while after a repair, but no longer.
         if own.episode.failure.is_slowness() && self.reach.last.time > other.reach.last.time + MAX_NORMAL_WAIT {
             return false;
@@ -239,6 +250,31 @@ impl<'a> Incident<'a> {
             && own.component != culprit.component
             && own.headline.finding.rule == culprit.headline.finding.rule;
         !outlasts && !are_peers && can_explain(culprit, own, entity)
+    }
+
+    /// Whether this began too long before a `culprit` to follow from it. A wrong setting may be older than its first evidence, and
+    /// so may a lasting state, whose own cause then [leads](Self::lead_with_earliest).
+    fn precedes(&self, culprit: &Incident) -> bool {
+        let main = culprit.group.main();
+        let may_be_older = main.symptom.is_none() || self.may_lead(culprit);
+        !may_be_older && culprit.reach.first.time - self.reach.first.time > MAX_ISR_SHRINK_DELAY
+    }
+
+    /// Whether this has the same status as an incident that is a lasting state, began clearly earlier, and is an outage or has a
+    /// known cause.
+    fn may_lead(&self, other: &Incident) -> bool {
+        let own = self.group.main();
+        let main = other.group.main();
+        let lead = other.group.span().first.time - self.group.span().first.time;
+        let is_cause =
+            own.headline.finding.certainty() != Certainty::Symptom && !own.headline.finding.rule.is_only_in_report();
+        // A leader only drops a follower long after their link has broken.
+        let is_clear = if own.is_outage() {
+            lead > MAX_ISR_SHRINK_DELAY
+        } else {
+            is_cause && lead > MIN_SUSTAINED_TIME
+        };
+        main.episode.failure.symptom.is_state && is_clear && own.status == main.status
     }
 
     /// Whether this shows at a time at which a `culprit` can explain it.
@@ -293,28 +329,9 @@ impl<'a> Incident<'a> {
         self.victims.push(victim);
     }
 
-    /// If the main problem is a lasting state, swaps it with a victim that has the same status, began clearly earlier,
-    /// and is an outage or has a known cause.
+    /// Swaps the main problem with a victim that [may lead](Self::may_lead).
     fn lead_with_earliest(&mut self) {
-        let main = self.group.main();
-        if !main.episode.failure.symptom.is_state {
-            return;
-        }
-        let began = self.group.span().first.time;
-        let is_earlier = |victim: &Incident| {
-            let rival = victim.group.main();
-            let lead = began - victim.group.span().first.time;
-            let is_cause = rival.headline.finding.certainty() != Certainty::Symptom
-                && !rival.headline.finding.rule.is_only_in_report();
-            // A leader only drops a follower long after their link has broken.
-            let is_clear = if rival.is_outage() {
-                lead > MAX_ISR_SHRINK_DELAY
-            } else {
-                is_cause && lead > MIN_SUSTAINED_TIME
-            };
-            is_clear && rival.status == main.status
-        };
-        if let Some(index) = self.victims.iter().position(is_earlier) {
+        if let Some(index) = self.victims.iter().position(|victim| victim.may_lead(self)) {
             self.swap_with_victim(index);
         }
     }

@@ -17,9 +17,18 @@ use super::errors::TopicPartition;
 use super::metadata::{named_partitions, resolve_topic};
 use super::quotas::{self, QuotaChange, QuotaEntity};
 use super::replicas::{BrokerIds, read_broker_ids};
+use super::subjects::Subjects;
 
-/// The ids of the requests that change the cluster.
-pub(crate) const REQUESTS: [u16; 11] = [
+/// The ids of the requests that are read as an [`AdminRequest`].
+pub(crate) const REQUESTS: [u16; 19] = [
+    ALTER_USER_SCRAM_CREDENTIALS_REQUEST.id,
+    UPDATE_FEATURES_REQUEST.id,
+    DESCRIBE_TRANSACTIONS_REQUEST.id,
+    UNREGISTER_BROKER_REQUEST.id,
+    UNREGISTER_CONTROLLER_REQUEST.id,
+    CREATE_DELEGATION_TOKEN_REQUEST.id,
+    RENEW_DELEGATION_TOKEN_REQUEST.id,
+    EXPIRE_DELEGATION_TOKEN_REQUEST.id,
     ALTER_CLIENT_QUOTAS_REQUEST.id,
     CREATE_TOPICS_REQUEST.id,
     DELETE_TOPICS_REQUEST.id,
@@ -201,12 +210,36 @@ impl ChangeSubject {
     }
 }
 
-/// The changes that one of the [`REQUESTS`] asks for. The result is empty for a delete request, because its response
-/// names everything that was deleted.
-pub(crate) fn requested(request: StructView, names: &NameTable) -> Vec<ClusterChange> {
-    if AnyMessage::from(request).validate_only() == Some(true) {
-        return Vec::new();
+/// What is kept of an admin request until its response arrives.
+#[derive(Clone, Debug)]
+pub struct AdminRequest {
+    /// The changes that it asks for, as far as the state follows them.
+    pub(crate) changes: Vec<ClusterChange>,
+    /// What it is about, if its response does not tell.
+    pub subjects: Subjects,
+    /// Whether the server only checks it, and changes nothing.
+    pub is_validation: bool,
+}
+
+impl AdminRequest {
+    /// Reads one of the [`REQUESTS`].
+    pub(crate) fn read(request: StructView, names: &NameTable) -> AdminRequest {
+        let is_validation = AnyMessage::from(request).validate_only() == Some(true);
+        AdminRequest {
+            changes: if is_validation {
+                Vec::new()
+            } else {
+                requested(request, names)
+            },
+            subjects: Subjects::of(request, names),
+            is_validation,
+        }
     }
+}
+
+/// The changes that a request asks for. The result is empty for a delete request, because its response names everything
+/// that was deleted.
+fn requested(request: StructView, names: &NameTable) -> Vec<ClusterChange> {
     match Body::new(request) {
         Body::CreateTopicsRequest(request) => requested_topics(request, names),
         Body::CreatePartitionsRequest(request) => requested_partition_counts(request, names),

@@ -9,7 +9,7 @@ use kraft_protocol::bytes::{ByteRange, FoundValue, StructView};
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::schema::values::streams_status;
 use kraft_protocol::schema::{self, MessageSpec, error_codes};
-use kraft_protocol::util::{Name, NameKind, NameTable, PduRef, TimeDelta, Timestamp};
+use kraft_protocol::util::{Name, NameKind, NameTable, PduRef, TimeDelta, Timestamp, limits};
 use kraft_protocol::views::{
     AnyMessage, Body, ConsumerGroupHeartbeatRequest, ConsumerProtocolAssignment, ConsumerProtocolSubscription,
     GroupDescriptions, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, OffsetCommitRequest,
@@ -59,9 +59,6 @@ pub const DUPLICATE_INSTANCE_ERRORS: [i64; 2] = [
     error_codes::code("FENCED_INSTANCE_ID"),
     error_codes::code("UNRELEASED_INSTANCE_ID"),
 ];
-
-/// The maximum number of members that are read per message.
-const MAX_MEMBERS: usize = 10_000;
 
 /// Whether an API key belongs to one of the [`REQUESTS`] of group members.
 pub fn is_member_api(key: i16) -> bool {
@@ -224,7 +221,7 @@ impl<'a> GroupRequest<'a> {
             });
         }
         if let Some(request) = self.view.cast::<LeaveGroupRequest>() {
-            for member in request.members().take(MAX_MEMBERS) {
+            for member in request.members().take(limits::GROUP_MEMBERS) {
                 let member_id = member.member_id().unwrap_or_default();
                 let reason = member
                     .reason_field()
@@ -444,7 +441,7 @@ impl<'a> GroupResponse<'a> {
         let Some(response) = self.view.cast::<JoinGroupResponse>() else {
             return HashSet::default();
         };
-        let members = response.members().take(MAX_MEMBERS);
+        let members = response.members().take(limits::GROUP_MEMBERS);
         members.filter_map(|member| MemberId::of(member.member_id()?)).collect()
     }
 

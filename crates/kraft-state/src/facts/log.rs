@@ -14,8 +14,6 @@ use super::registration::{Directories, first_listener};
 /// The field with the end offset of a snapshot.
 const SNAPSHOT_END: FieldId = FETCH_SNAPSHOT_RESPONSE.id_of("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
 
-/// The maximum number of records that are read per PDU. A large cluster has this many topics.
-const MAX_ENTRIES: usize = 100_000;
 /// The maximum number of voters that are read per record.
 const MAX_VOTERS: usize = 64;
 
@@ -178,7 +176,6 @@ pub fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<LogEntry>
                 let source = sources.last().copied().unwrap_or_default();
                 sources.push(source);
                 if is_record(field)
-                    && entries.len() < MAX_ENTRIES
                     && let Some(record) = read_record(field, &tape.events()[index..], source, names)
                 {
                     entries.push(position.entry(record));

@@ -4,7 +4,7 @@ use kraft_protocol::bytes::{ByteRange, StructView};
 use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, Name, PduId, PduRef, Timestamp};
 
-use super::admin::ClusterChange;
+use super::admin::AdminRequest;
 use super::client::ClientKey;
 use super::errors::{ResponseErrors, TopicPartition};
 use super::fetch::FetchedPartition;
@@ -72,8 +72,8 @@ pub enum RequestInfo {
     Produce(ProduceInfo),
     /// A ListOffsets request for the high watermarks of these partitions, which are sorted.
     HighWatermarks(Box<[TopicPartition]>),
-    /// A request for these administrative changes.
-    Admin(Box<[ClusterChange]>),
+    /// A request of an admin client.
+    Admin(Box<AdminRequest>),
 }
 
 impl RequestInfo {
@@ -98,6 +98,14 @@ impl RequestInfo {
     pub const fn quorum_request(&self) -> Option<&PendingQuorumRequest> {
         match self {
             RequestInfo::Quorum(request) => Some(request),
+            _ => None,
+        }
+    }
+
+    /// The request of an admin client; `None` for any other request.
+    pub fn admin(&self) -> Option<&AdminRequest> {
+        match self {
+            RequestInfo::Admin(request) => Some(request),
             _ => None,
         }
     }

@@ -19,10 +19,11 @@ mod registration;
 mod replicas;
 pub(crate) mod retries;
 mod sasl;
+mod subjects;
 mod traffic;
 pub mod versions;
 
-pub use admin::{Acl, ChangeSubject, ChangeValue, ClusterChange, ConfigKey};
+pub use admin::{Acl, AdminRequest, ChangeSubject, ChangeValue, ClusterChange, ConfigKey};
 pub(crate) use client::ForwardedClient;
 pub use client::{ClientKey, raft_node_id};
 pub(crate) use errors::ResponseErrors;
@@ -43,6 +44,7 @@ pub use registration::{
 };
 pub use replicas::NO_LEADER;
 pub use sasl::SaslStep;
+pub use subjects::{ResultId, Subject, SubjectResults, Subjects};
 pub use traffic::{BatchCodecs, CountedError, MessageTraffic, ProducedRecords, TopicTraffic, TopicUse};
 pub use versions::{ApiVersions, Release};
 

@@ -27,7 +27,10 @@ pub enum QuotaTarget {
 
 impl QuotaEntity {
     /// Returns `None` if a part has an unknown type.
-    fn read<'a>(parts: impl Iterator<Item: Into<QuotaEntityPart<'a>>>, names: &NameTable) -> Option<QuotaEntity> {
+    pub(super) fn read<'a>(
+        parts: impl Iterator<Item: Into<QuotaEntityPart<'a>>>,
+        names: &NameTable,
+    ) -> Option<QuotaEntity> {
         let mut entity = QuotaEntity::default();
         for part in parts.map(Into::<QuotaEntityPart>::into) {
             let (target, kind) = match part.entity_type()? {

@@ -4,12 +4,13 @@
 
 use foldhash::HashMap;
 use kraft_protocol::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
-use kraft_protocol::util::{Endpoint, FindingId, OrderBy};
+use kraft_protocol::util::{Endpoint, FindingId, Name, OrderBy};
 use kraft_state::thresholds::MAX_NORMAL_WAIT;
 use kraft_state::{NodeId, State};
 
+use super::step::{NO_FIRST_RESPONSE, is_at_client_hello};
 use super::unanswered::{BROKER_HANGS, CONTROLLER_UNRESPONSIVE, NO_RESPONSE};
-use crate::{Argument, Engine, Extent, FailureSink, Finalizer, Period, Sentence, api_name, measured, say};
+use crate::{Argument, Engine, Episode, Extent, FailureSink, Finalizer, Period, Sentence, api_name, measured, say};
 
 const SEE_LOG: &str = "See its log. A thread dump shows where the requests hang";
 
@@ -25,7 +26,7 @@ enum Responder {
 enum HungRecord {
     /// A finding about requests that their clients have given up.
     Abandoned(FindingId),
-    /// The number of a `no_response` episode.
+    /// The number of an episode without a cause: that of an open request, or of a ClientHello.
     Open(u32),
 }
 
@@ -47,6 +48,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         let responder = responder_at(requests.server, state);
         by_responder.entry(responder).or_default().push(requests);
     }
+    add_encrypted_listeners(&mut by_responder, state);
 
     let mut words_of_episodes = HashMap::default();
     for (responder, all) in by_responder {
@@ -65,7 +67,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
             }
         }
     }
-    out.revise(&[&NO_RESPONSE], |episode, _| {
+    out.revise(&[&NO_RESPONSE, &NO_FIRST_RESPONSE], |episode, _| {
         let common = words_of_episodes.get(&episode.number);
         if let (Some((text, _)), Some(common)) = (episode.failure.words.as_deref_mut(), common) {
             *text = common.clone();
@@ -74,23 +76,63 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     });
 }
 
+/// Nothing on an encrypted listener tells its node. Takes it for the only other one on its host at which requests hang.
+fn add_encrypted_listeners(by_responder: &mut HashMap<Responder, Vec<HungRequests>>, state: &State) {
+    let is_encrypted = |responder: &Responder, all: &[HungRequests]| {
+        matches!(responder, Responder::Address(server) if !state.endpoints.servers.get(*server).is_kafka)
+            && all.iter().all(|requests| requests.api.is_none())
+    };
+    let mut by_host: HashMap<Name, Option<Responder>> = HashMap::default();
+    let mut encrypted = Vec::new();
+    for (responder, all) in &*by_responder {
+        if is_encrypted(responder, all) {
+            encrypted.push(all[0].server);
+            continue;
+        }
+        for requests in all {
+            let only = by_host.entry(requests.server.host).or_insert(Some(*responder));
+            only.take_if(|other| other != responder);
+        }
+    }
+    for server in encrypted {
+        if let Some(&Some(responder)) = by_host.get(&server.host) {
+            let moved = by_responder.remove(&Responder::Address(server)).unwrap_or_default();
+            by_responder.entry(responder).or_default().extend(moved);
+        }
+    }
+}
+
 fn hung_requests(engine: &Engine, state: &State) -> Vec<HungRequests> {
+    let is_hello =
+        |episode: &Episode| *episode.failure.symptom == NO_FIRST_RESPONSE && is_at_client_hello(&episode.failure);
+    // A finding only has the times at which clients have given up.
+    let mut first_hellos = HashMap::default();
+    for episode in engine.episodes().filter(|episode| is_hello(episode)) {
+        first_hellos.extend(episode.causes.iter().map(|id| (*id, episode.failure.first.at)));
+    }
+
     let mut all = Vec::new();
     for logged in engine.log.findings.values() {
         let is_hang = [&BROKER_HANGS, &CONTROLLER_UNRESPONSIVE].contains(&logged.finding.rule);
         let (Some(server), true) = (logged.origin.attributes.server, is_hang) else {
             continue;
         };
+        let period = logged.period();
+        let since = first_hellos.get(&logged.id).copied().unwrap_or(period.first);
         all.push(HungRequests {
             record: HungRecord::Abandoned(logged.id),
             server,
-            period: logged.period(),
+            period: period.join(Period::between(since, period.last)),
             count: logged.occurrences.count,
             api: api_in(&logged.finding.text),
             remedy: logged.finding.remedy.clone(),
         });
     }
-    for episode in engine.episodes().filter(|it| *it.failure.symptom == NO_RESPONSE) {
+    for episode in engine.episodes() {
+        let is_bare_hello = is_hello(episode) && episode.is_open() && episode.causes.is_empty();
+        if *episode.failure.symptom != NO_RESPONSE && !is_bare_hello {
+            continue;
+        }
         let (Some(server), Some((text, remedy))) = (episode.server(), episode.failure.words.as_deref()) else {
             continue;
         };
@@ -140,18 +182,18 @@ fn split_by_time(mut all: Vec<HungRequests>) -> Vec<Vec<HungRequests>> {
 fn describe(hang: &[HungRequests], responder: Responder, state: &State) -> Option<Sentence> {
     let server = hang[0].server;
     let other = hang.iter().find(|requests| requests.server != server);
-    if let (Responder::Node(node), Some(other)) = (responder, other) {
+    if let Some(other) = other {
         let mut listeners = [server, other.server];
         listeners.order_by(|listener| listener.port);
         let is_controller = |listener: &Endpoint| state.endpoints.servers.get(*listener).is_controller;
+        let node = match responder {
+            Responder::Node(node) if listeners.iter().any(is_controller) => say!("Node {id}", id = node.id),
+            Responder::Node(node) => say!("Broker {id}", id = node.id),
+            Responder::Address(server) => say!("{host}", host = server.host),
+        };
         return Some(say!(
-            "{role} {id} does not respond to requests in time, neither on {server} nor on {other}",
-            role = if listeners.iter().any(is_controller) {
-                "Node"
-            } else {
-                "Broker"
-            },
-            id = node.id,
+            "{node} does not respond to requests in time, neither on {server} nor on {other}",
+            node,
             server = listeners[0],
             other = listeners[1]
         ));

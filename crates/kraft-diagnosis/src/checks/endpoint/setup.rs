@@ -240,9 +240,10 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         let client_host = connection.endpoints[session.client as usize].host;
         let server = connection.endpoints[session.client.other() as usize];
         let failure = FailedStep::new(Step::ClientHello, Ending::Unanswered).failure(client_host, server, last_frame);
+        let sent_in = connection.latency.wire.last_data_of(session.client);
         out.absence(
             Component::Endpoint { client_host, server },
-            failure.lasting(Persistence::Final),
+            failure.since(sent_in.unwrap_or(last_frame)).lasting(Persistence::Final),
         );
     }
 }

@@ -212,10 +212,14 @@ pub(super) fn weigh(failure: Failure, step: Step, context: &EventContext) -> Opt
     if let Some((sent, delay)) = overdue_request(context) {
         return Some(final_if_hung(failure.since(sent), delay));
     }
-    match encrypted::hello_timeout(context) {
-        Some(waited) if waited >= CONNECT_TIMEOUT => return Some(failure.lasting(Persistence::Final)),
-        Some(_) => return Some(failure),
-        None => {}
+    if let Some(waited) = encrypted::hello_timeout(context) {
+        let hello = context.connection?.latency.wire.last_data_of(context.side);
+        let failure = failure.since(hello.unwrap_or(context.at));
+        return Some(if waited >= CONNECT_TIMEOUT {
+            failure.lasting(Persistence::Final)
+        } else {
+            failure
+        });
     }
     // The client may just be impatient, so the episode gets no status. It is only recorded to count the attempts for a
     // cause.

@@ -1,4 +1,4 @@
-//! The requests of a client fail. Each topic, partition or group has its own episode, which lasts until it succeeds.
+//! The requests of a client fail. Each topic, partition, group or config has its own episode, which lasts until it succeeds.
 
 use kraft_protocol::schema::error_codes::{ClientReaction, code};
 use kraft_protocol::schema::errors::client_reaction;
@@ -13,7 +13,9 @@ use kraft_state::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, OUT_OF_ORDER, P
 use kraft_state::facts::{ClientKey, Facts, MessageContent, ResponseError, SaslStep, TopicPartition};
 use kraft_state::thresholds::{MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, STALE};
 use kraft_state::{Connection, State, UNKNOWN_TOPIC, is_regular_api};
+use smallvec::SmallVec;
 
+use super::subjects::{AnsweredSubjects, RequestScope};
 use super::unexplained::{self, error_failure};
 use super::{access, coordinator, irreversible, misdirected, records, sasl, topics, versions};
 use crate::checks::context::{Context, is_node};
@@ -73,7 +75,8 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
     if is_relayed_in_capture(context) {
         return;
     }
-    on_successes(context, out);
+    let subjects = AnsweredSubjects::of(context);
+    on_successes(context, subjects.as_ref(), out);
     if facts.errors.with_code(&[NOT_LEADER]).next().is_some() {
         misdirected::on_redirects(context, out);
     }
@@ -99,33 +102,60 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
                 continue;
             }
         }
-        followed += 1;
-        if followed > MAX_FOLLOWED {
+        // The further subjects of an error count, too.
+        if followed >= MAX_FOLLOWED {
             out.count_untracked_failure();
             continue;
         }
+        followed += on_error(context, &error, reaction, subjects.as_ref(), timeout, out);
+    }
+}
 
-        let known_cause = irreversible::on_error(context, &error, out).or(timeout);
-        let violation = violation_behind(context, error.code, out.engine());
-        let failure = failure(context, &error, reaction);
-        if failure.is_redirect() {
-            // The success that would end an earlier error is now up to another broker.
-            out.end_without_recovery(context.requests(), Some(failure.detail), &REQUESTS_REJECTED);
-        }
-        let mut open = out.failure(context.requests(), failure);
-        open.explained_by(violation.into_iter().chain(known_cause));
-        if known_cause.is_none() {
-            let cause = cause(context, &error, reaction, &open);
-            open.because(cause);
-        }
-        if error.code == NOT_LEADER {
-            open.inherit(
-                context.requests(),
-                open.episode.failure.detail,
-                any_of(&[&misdirected::ADDRESS_OF_OTHER_BROKER]),
-            );
+/// Records an error, and returns the number of its episodes.
+fn on_error(
+    context: &Context,
+    error: &ResponseError,
+    reaction: ClientReaction,
+    subjects: Option<&AnsweredSubjects>,
+    timeout: Option<FindingId>,
+    out: &mut Recorder,
+) -> usize {
+    let requests = context.requests();
+    let mut known_cause = irreversible::on_error(context, error, out).or(timeout);
+    let violation = violation_behind(context, error.code, out.engine());
+    let failure = failure(context, error, reaction);
+    if failure.is_redirect() {
+        // The success that would end an earlier error is now up to another broker.
+        out.end_without_recovery(requests, Some(failure.detail), &REQUESTS_REJECTED);
+    }
+
+    let mut details = SmallVec::<Detail, 1>::new();
+    if let (Some(subjects), ClientReaction::Fatal) = (subjects, reaction) {
+        details.extend(subjects.rejected_by(error));
+        // The success of another client does not show that this one is authorized.
+        if subjects.is_for_cluster() && !access::is_denial(error) {
+            for detail in &details {
+                out.share(context.facts.kind.key, *detail, requests);
+            }
         }
     }
+    if details.is_empty() {
+        details.push(failure.detail);
+    }
+
+    let count = details.len();
+    for (detail, failure) in details.into_iter().zip(std::iter::repeat_n(failure, count)) {
+        let mut open = out.failure(requests, failure.of(detail));
+        open.explained_by(violation.into_iter().chain(known_cause));
+        if known_cause.is_none() {
+            let cause = cause(context, error, reaction, &open);
+            known_cause = open.because(cause);
+        }
+        if error.code == NOT_LEADER {
+            open.inherit(requests, detail, any_of(&[&misdirected::ADDRESS_OF_OTHER_BROKER]));
+        }
+    }
+    count
 }
 
 /// Whether this is a controller's response to a forwarded request, and the client waits for it on a captured connection to
@@ -220,6 +250,9 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         if facts.kind.key == PRODUCE_REQUEST.key {
             failure = failure.separate_for(error.code);
         }
+        if let Some(scope) = RequestScope::of(context) {
+            failure = failure.separate_for(scope);
+        }
         return failure.of(detail).lasting(Persistence::Final).setback();
     }
 
@@ -244,7 +277,7 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
 }
 
 /// Ends the episodes of the API, group, topics and partitions that have no error in a response.
-fn on_successes(context: &Context, out: &mut Recorder) {
+fn on_successes(context: &Context, subjects: Option<&AnsweredSubjects>, out: &mut Recorder) {
     let facts = context.facts;
     let is_success = facts.errors.errors.is_empty();
     if is_success {
@@ -282,6 +315,9 @@ fn on_successes(context: &Context, out: &mut Recorder) {
         }
     }
 
+    if let Some(subjects) = subjects {
+        subjects.on_successes(context, is_over, out);
+    }
     on_successful_resources(context, out);
     // A client that can use a topic has also found it.
     let apis = [
@@ -303,10 +339,14 @@ fn on_successes(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Whether a success says anything about a failure of the same client id. That of another user or cluster does not.
+/// Whether a success says anything about a failure of the same client id. That of another user, cluster or
+/// [scope](RequestScope) does not.
 fn is_comparable(failure: &Failure, success: &Context) -> bool {
     let cluster = success.state.known_cluster_at(success.facts.server);
-    failure.may_be_of_user(success.facts.user) && !failure.is_of_other_cluster(cluster)
+    failure.may_be_of_user(success.facts.user)
+        && !failure.is_of_other_cluster(cluster)
+        && (*failure.symptom != REQUESTS_REJECTED
+            || RequestScope::of(success).is_none_or(|scope| scope.covers(failure)))
 }
 
 /// Ends the episodes of the config resources and groups that have no error in a response.

@@ -10,6 +10,7 @@ mod operations;
 mod quota;
 pub(crate) mod records;
 pub(crate) mod sasl;
+mod subjects;
 mod topics;
 pub(super) mod unexplained;
 mod versions;

@@ -11,6 +11,7 @@ use kraft_net::seen;
 use kraft_report::Verdict;
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::crowds;
+use kraft_testing::encrypted::client_hello;
 use kraft_testing::frames::frames_in;
 use kraft_testing::produce::framed;
 use kraft_testing::produce_v3::{request, response};
@@ -252,6 +253,34 @@ fn a_node_that_hangs_on_two_listeners_has_one_entry() {
         &*only_alarm(&report).text,
         "Broker 1 does not respond to requests in time, neither on 10.20.0.2:9092 nor on 10.20.0.2:9094"
     );
+}
+
+#[test]
+fn an_unanswered_client_hello_belongs_to_the_hang_of_its_host() {
+    for gives_up in [true, false] {
+        let mut writer = CaptureWriter::new();
+        let mut plaintext = writer.open(40_000, 9092);
+        writer.send(&mut plaintext, End::Client, &request(1));
+        writer.send(&mut plaintext, End::Server, &response(1, 0));
+        writer.send(&mut plaintext, End::Client, &request(2));
+        let mut encrypted = writer.open(40_001, 9093);
+        writer.send(&mut encrypted, End::Client, &client_hello(None));
+        writer.send(&mut encrypted, End::Server, &[]);
+        for second in 0..50 {
+            writer.pause(Duration::from_secs(1));
+            writer.send(&mut plaintext, End::Server, &[]);
+            if gives_up && second == 40 {
+                writer.close(&encrypted, End::Client);
+            }
+        }
+        let report = report_of_frames(&frames_in(&writer.finish()));
+        let hang = only_alarm(&report);
+        assert_eq!(
+            &*hang.text,
+            "10.20.0.2 does not respond to requests in time, neither on 10.20.0.2:9092 nor on 10.20.0.2:9093"
+        );
+        assert!(hang.first_frame <= 6, "{report}");
+    }
 }
 
 const FETCH_HANGS: &str = "captures/operations/fetch-hangs.pcap.zst";

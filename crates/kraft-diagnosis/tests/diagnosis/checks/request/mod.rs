@@ -9,6 +9,7 @@ mod misdirected;
 mod quota;
 mod records;
 mod sasl;
+mod subjects;
 mod topics;
 mod unexplained;
 mod versions;
