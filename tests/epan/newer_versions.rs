@@ -102,7 +102,10 @@ fn records_keep_their_topics_and_offsets() {
             }
             expect!["15 of 195"].assert_eq(&format!("{without_broker} of {}", records.len()));
         }
-        assert!(records == expected, "{}", request.name());
+        assert_eq!(records.len(), expected.len(), "{}", request.name());
+        for (record, original) in records.iter().zip(&expected) {
+            assert_eq!(record, original, "{}", request.name());
+        }
     }
 }
 

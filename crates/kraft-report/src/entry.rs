@@ -122,7 +122,7 @@ pub struct Entry {
     #[serde(default)]
     pub redundant: bool,
     /// Whether this related entry is no consequence of its parent, but its likely cause. It is less serious than the parent.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default)]
     pub culprit: bool,
     /// The entries that likely follow from this one.
     pub related: Vec<Entry>,

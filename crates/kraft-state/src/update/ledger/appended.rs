@@ -2,8 +2,8 @@
 
 use kraft_protocol::decode::records::RecordDigest;
 
-use super::following::{remember, track, track_appended, update_attempts};
-use super::originals::join_originals;
+use super::following::{remember, track, update_attempts};
+use super::originals::{join_originals, track_appended};
 use super::placement::{Placement, place};
 use crate::facts::TopicPartition;
 use crate::model::ledger::in_flight::UnansweredBatch;

@@ -8,7 +8,7 @@ use crate::model::ledger::Ledger;
 use crate::model::ledger::batch::RecordId;
 use crate::model::ledger::doubts::DoubtedBatch;
 use crate::model::ledger::in_flight::UnansweredBatch;
-use crate::model::ledger::record::{Fate, ProduceAnswer, SendAttempt};
+use crate::model::ledger::record::{Fate, SendAttempt};
 use crate::model::ledger::route::ProducerRoute;
 use crate::model::ledger::trace::RecordOutcome;
 use crate::model::ledger::window::AppendedBatch;
@@ -33,28 +33,6 @@ pub(super) fn track(batch: &mut UnansweredBatch, state: &mut State) {
             ledger.lookalikes.entry((sent.client, sent.target.topic, digest.sizes));
         }
     }
-}
-
-/// Tracks the record at `index` in the acknowledged batch with this number.
-pub(super) fn track_appended(number: u64, index: u32, ledger: &mut Ledger) -> Option<RecordId> {
-    let batch = ledger.window.get_mut(number)?;
-    let record = &mut batch.records[index as usize];
-    let attempt = SendAttempt {
-        answer: Some(ProduceAnswer {
-            response: batch.response,
-            error: 0,
-            is_read: true,
-            has_errors: false,
-        }),
-        fate: Fate::InLog {
-            log: batch.log,
-            offset: Some(batch.base_offset.saturating_add(index.into())),
-        },
-        ..SendAttempt::new(&batch.sent, index, record.digest)
-    };
-    let id = *record.tracked.get_or_insert_with(|| ledger.tracked.insert(attempt));
-    // The limit may have ended its tracking.
-    ledger.tracked.all.contains_key(&id).then_some(id)
 }
 
 /// Changes the attempt that each tracked record has in a batch. If `change` returns true, a retry is awaited.

@@ -5,10 +5,10 @@
 
 use kraft_protocol::util::TimeDelta;
 
-use super::following::track_appended;
-use crate::model::ledger::batch::SentRecord;
+use crate::model::ledger::Ledger;
+use crate::model::ledger::batch::{RecordId, SentRecord};
 use crate::model::ledger::in_flight::UnansweredBatch;
-use crate::model::ledger::record::{RetryEvidence, SendAttempt};
+use crate::model::ledger::record::{Fate, ProduceAnswer, RetryEvidence, SendAttempt};
 use crate::state::State;
 use crate::thresholds::{MANY_REPEATS, SAME_EVENT};
 
@@ -113,4 +113,26 @@ fn find_original(attempt: &SendAttempt, goes_back: bool, state: &State) -> Optio
         && ledger.log_id(earlier.sent.target) == Some(earlier.log)
         && (earlier.sent.server == sent.server || state.are_peers([earlier.sent.server, sent.server]));
     is_original.then_some((latest.batch, latest.index))
+}
+
+/// Tracks the record at `index` in the acknowledged batch with this number.
+pub(super) fn track_appended(number: u64, index: u32, ledger: &mut Ledger) -> Option<RecordId> {
+    let batch = ledger.window.get_mut(number)?;
+    let record = &mut batch.records[index as usize];
+    let attempt = SendAttempt {
+        answer: Some(ProduceAnswer {
+            response: batch.response,
+            error: 0,
+            is_read: true,
+            has_errors: false,
+        }),
+        fate: Fate::InLog {
+            log: batch.log,
+            offset: Some(batch.base_offset.saturating_add(index.into())),
+        },
+        ..SendAttempt::new(&batch.sent, index, record.digest)
+    };
+    let id = *record.tracked.get_or_insert_with(|| ledger.tracked.insert(attempt));
+    // The limit may have ended its tracking.
+    ledger.tracked.all.contains_key(&id).then_some(id)
 }
