@@ -59,7 +59,7 @@ fn a_key_log_may_have_a_byte_order_mark_and_be_utf16() {
         text.lines()
             .filter(|line| line.contains("TRAFFIC_SECRET_0") || line.contains("RANDOM")),
     );
-    let with_mark = format!("\u{feff}{}", secrets.join("\r\n"));
+    let with_mark = format!("\u{feff}{}", secrets.join("\r\n\u{feff}"));
     let utf16 = Vec::from_iter(with_mark.encode_utf16().flat_map(u16::to_le_bytes));
     let [plain, marked, wide] = [secrets.join("\n").into_bytes(), with_mark.into_bytes(), utf16].map(|content| {
         let reader = Reader::new()
@@ -68,6 +68,30 @@ fn a_key_log_may_have_a_byte_order_mark_and_be_utf16() {
         reader.report().expect("it is a key log").capture.messages
     });
     assert!(plain > 0 && marked == plain && wide == plain, "{plain} {marked} {wide}");
+}
+
+#[test]
+fn a_traffic_secret_under_the_label_of_the_handshake_hides_no_connection() {
+    let mut capture = parts_of(VARIETY);
+    let expected = report_of(&capture).capture.messages;
+    let traffic = capture.key_log.lines().filter(|line| line.contains("TRAFFIC_SECRET_0"));
+    let mislabelled =
+        String::from_iter(traffic.map(|line| line.replace("TRAFFIC_SECRET_0", "HANDSHAKE_TRAFFIC_SECRET") + "\n"));
+    assert!(!mislabelled.is_empty());
+    capture.key_log += &mislabelled;
+    let report = report_of(&capture);
+    assert_eq!((report.capture.messages, &*texts(&report.not_read)), (expected, ""));
+
+    let others = capture
+        .key_log
+        .lines()
+        .filter(|line| !line.contains("TRAFFIC_SECRET_0"));
+    capture.key_log = String::from_iter(others.map(|line| format!("{line}\n")));
+    let report = report_of(&capture);
+    assert!(
+        report.capture.messages < expected && !report.not_read.is_empty(),
+        "{report}"
+    );
 }
 
 #[test]
