@@ -5,6 +5,7 @@ use kraft_protocol::bytes::{ByteReader, Fault, StopReason, StructView, Tape};
 use kraft_protocol::decode::{
     AssignedOffset, ChunkStart, DecodeContext, EchoedSecrets, add_undecoded, decode_header_and_body, decode_size_prefix,
 };
+use kraft_protocol::redact::is_fault_in_filler;
 use kraft_protocol::schema::messages::{FETCH_SNAPSHOT_RESPONSE, PRODUCE_REQUEST};
 use kraft_protocol::schema::{self, header};
 use kraft_protocol::util::Direction;
@@ -48,7 +49,8 @@ pub(crate) fn decode_pdu(dissection: &mut Dissection, pdu: &Pdu, pass: Pass, sta
             }
             dissection.inner = context.forwarded;
         }
-        dissection.is_malformed = first_fatal_fault(tape).is_some();
+        dissection.is_overwritten = dissection.kind == PduKind::Message && is_fault_in_filler(pdu.captured, tape);
+        dissection.is_malformed = dissection.is_overwritten || first_fatal_fault(tape).is_some();
         if !has_valid_size && pass == Pass::First {
             state.connection_mut(pdu.connection).transport.flows[pdu.sender as usize].lose_sync();
         }

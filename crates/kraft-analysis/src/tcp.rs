@@ -246,6 +246,8 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
     // If the other NAT leg has just been demoted to a copy, this segment was already processed on that leg.
     let is_duplicate = stream.is_copy() || tracked.demoted.is_some();
     let proxied_client = stream.tcp.proxied_client;
+    let is_first =
+        segment.header.length > 0 && stream.tcp.first_byte(tracked.sender) == Some(segment.header.payload_seq());
     // Without the TCP handshake, the first request may come before the original address of its server is known.
     if let (Some(sidecar), None) = (stream.sidecar, state.connection(id).copy.sidecar) {
         state.connection_mut(id).endpoints = stream.addresses.map(|address| state.names.endpoint(address));
@@ -257,6 +259,7 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
     }
     let connection = state.connection_mut(id);
     connection.copy.is_duplicate = is_duplicate;
+    connection.transport.gaps.has_first_segment[tracked.sender as usize] |= is_first;
     if tracked.analysis.revokes_reset {
         connection.transport.closing = None;
     }

@@ -209,6 +209,11 @@ impl<F: Default> InFlightRequests<F> {
         self.last_response.map(|last| last.correlation_id)
     }
 
+    /// Whether a later request than this one has got its response. A server responds in order, so this one gets none any more.
+    pub fn has_passed(&self, request: PduId) -> bool {
+        self.last_response.is_some_and(|last| last.newest_request > request)
+    }
+
     /// Whether any response has matched a request.
     pub fn has_seen_response(&self) -> bool {
         self.last_response.is_some()

@@ -352,6 +352,11 @@ impl Framer {
         })
     }
 
+    /// The number of bytes of the last PDU that are still to come. Returns `None` if it is complete, or if its size is unknown.
+    pub fn partial_pdu_rest(&self) -> Option<u32> {
+        u32::try_from(seq_distance(self.partial_pdu?.end?, self.next_seq?)).ok()
+    }
+
     /// An upper bound for the number of bytes in the last PDU. Returns `None` if that PDU is complete.
     pub fn partial_pdu_limit(&self) -> Option<u32> {
         match self.partial_pdu {

@@ -28,6 +28,8 @@ pub struct CaptureGaps {
     pub is_truncated: bool,
     /// Whether the first bytes of the connection were not read.
     pub lacks_start: bool,
+    /// Whether the first segment of each side was captured, however late. Indexed by the sender.
+    pub has_first_segment: [bool; 2],
     /// Whether the capture has only the payload, like a file of exported PDUs. It does not show a FIN or a RST then.
     pub lacks_tcp: bool,
     /// The number of signs so far that bytes were missing or out of order, even if they have arrived later.

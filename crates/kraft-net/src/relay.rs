@@ -16,11 +16,11 @@
 use std::hash::{BuildHasher, Hash};
 
 use foldhash::fast::FixedState;
-use kraft_protocol::util::{Cache, ConnectionId, Endpoint, FrameRef, Name, NameTable, PduId, is_loopback};
+use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, FrameRef, Name, NameTable, PduId, is_loopback, limits};
 use smallvec::SmallVec;
 
-/// The maximum number of different requests that wait for their copy or for their response. Most are watched twice.
-const MAX_REQUESTS: usize = 8192;
+/// The maximum number of different requests that wait for their copy or for their response. Both legs are watched, most of them twice.
+const MAX_REQUESTS: usize = 4 * limits::PROXIED_REQUESTS;
 /// The maximum number of identical requests that are told apart. Clients of one kind start with the same request.
 const MAX_IDENTICAL: usize = 64;
 
@@ -156,7 +156,9 @@ type RequestKey = (ProxyHost, MessageHash, Option<i32>);
 /// The requests that a proxy may be forwarding.
 #[derive(Debug, Default)]
 pub struct RelayedRequests {
-    requests: Cache<RequestKey, IdenticalRequests, MAX_REQUESTS>,
+    requests: BoundedMap<RequestKey, IdenticalRequests, MAX_REQUESTS>,
+    /// Whether there were ever too many identical requests.
+    has_overflowed: bool,
 }
 
 impl RelayedRequests {
@@ -167,7 +169,18 @@ impl RelayedRequests {
         identical.outbound.retain(|outbound| is_open(outbound.connection));
         if identical.inbound.len() < MAX_IDENTICAL {
             identical.inbound.push(request);
+        } else {
+            self.has_overflowed = true;
         }
+    }
+
+    /// Whether a limit has kept out a request that was [added](Self::add_inbound), and has no response yet.
+    pub fn has_dropped(&self, request: &WatchedRequest) -> bool {
+        if !self.has_overflowed && self.requests.evictions() == 0 {
+            return false;
+        }
+        let identical = self.requests.get(&request.key_at(request.receiver));
+        identical.is_none_or(|identical| identical.inbound.iter().all(|inbound| inbound.id != request.id))
     }
 
     /// The inbound request of which `request` may be the copy: its sender has received the same bytes, and has neither

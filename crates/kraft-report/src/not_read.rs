@@ -290,8 +290,21 @@ impl NotReadList<'_> {
             "outstanding requests",
             Overflow::new(state.capture.coverage.evicted_requests, limits::REQUESTS_IN_FLIGHT),
         );
-
+        list.add_uncompared_requests();
         list
+    }
+
+    fn add_uncompared_requests(&mut self) {
+        let count = self.state.connections.copies.uncompared;
+        if count == 0 {
+            return;
+        }
+        let text = say!(
+            "More requests wait at a proxy than can be matched with their copies, so up to {count} are counted twice",
+            count = count as i64
+        );
+        let remedy = "Keep only one leg of the proxy (tshark -Y ... -w)";
+        self.push(NotReadReason::Limit, count, text, remedy);
     }
 
     fn push(&mut self, reason: NotReadReason, count: u64, text: Sentence, remedy: &str) {

@@ -475,3 +475,46 @@ fn an_eviction_does_not_remove_the_event_of_a_suspected_copy() {
     assert_eq!(events.len(), 1);
     assert_eq!(events, report_from(capture).expect("the file is a capture").events);
 }
+
+/// The report of this many clients whose requests all wait at a proxy before the first response. Both legs are captured.
+fn report_of_waiting_requests(clients: u16, correlation_id: fn(u16) -> u32) -> Report {
+    let mut writer = CaptureWriter::new();
+    let mut legs = Vec::new();
+    for client in 0..clients {
+        let mut pair = [[1, 2], [2, 3]].map(|hosts| writer.open_between(hosts, 10_000 + client, 9092));
+        for leg in &mut pair {
+            writer.send(leg, End::Client, &request(correlation_id(client)));
+        }
+        legs.push(pair);
+    }
+    for (client, pair) in (0..).zip(&mut legs) {
+        for leg in pair.iter_mut().rev() {
+            writer.send(leg, End::Server, &response(correlation_id(client), 0));
+        }
+    }
+    report_from(&writer.finish()[..]).expect("the capture should be valid")
+}
+
+#[test]
+fn thousands_of_requests_may_wait_at_a_proxy() {
+    let report = report_of_waiting_requests(11_000, u32::from);
+    assert_eq!((report.capture.messages, &report.not_read[..]), (22_000, &[][..]));
+}
+
+#[test]
+fn requests_that_a_limit_lets_count_twice_are_listed_as_not_read() {
+    let beyond_limit = kraft_protocol::util::limits::PROXIED_REQUESTS as u16 + 100;
+    let numbered: fn(u16) -> u32 = u32::from;
+    for (clients, correlation_id) in [(beyond_limit, numbered), (100, |_| 1)] {
+        let report = report_of_waiting_requests(clients, correlation_id);
+        let twice = report.capture.messages / 2 - u64::from(clients);
+        let entry = report.not_read.iter().find(|entry| entry.text.contains("proxy"));
+        assert!(
+            (1..=entry
+                .unwrap_or_else(|| panic!("{clients} clients, {twice} twice: {report}"))
+                .count)
+                .contains(&twice),
+            "{twice}"
+        );
+    }
+}

@@ -6,6 +6,7 @@ use etherparse::PacketBuilder;
 use kraft_capture::{Reader, report_from};
 use kraft_testing::capture_writer::{CaptureWriter, Connection, End};
 use kraft_testing::captured::captured_pdus;
+use kraft_testing::files::in_repository;
 use kraft_testing::produce;
 use kraft_testing::registration::{request, response};
 use kraft_testing::reports::written;
@@ -317,4 +318,10 @@ fn pdu_locations(file: &PcapBuilder) -> Vec<PduLocation> {
     pdus.iter()
         .map(|pdu| (pdu.frame, pdu.connection.0, pdu.bytes.len(), pdu.length))
         .collect()
+}
+
+#[test]
+fn a_first_response_is_read_although_its_start_is_late_and_a_later_segment_looks_like_one() {
+    let messages = kraft_capture::messages(in_repository("tests/captures/late-start-command.pcap.gz"));
+    assert_eq!(messages.expect("it is a capture").count(), 2);
 }

@@ -63,6 +63,10 @@ limits! {
         // In a capture without responses, every request stays in flight.
         REQUESTS_IN_FLIGHT: usize = 50_000, Count,
             "requests without a response, on connections that have more than eight", "the oldest are evicted";
+        // Each consumer behind a proxy waits in a Fetch request.
+        PROXIED_REQUESTS: usize = 20_000, Count,
+            "the requests that wait at a proxy whose two legs are captured, of which 64 may be identical",
+            "the others may count twice";
         // The dump of Kafka's largest request by `xxd` fits.
         PASTED_BYTES: usize = 512 << 20, Bytes, "the input of `decode`", "it is refused";
     }

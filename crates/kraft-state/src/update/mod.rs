@@ -174,7 +174,7 @@ fn apply_content(facts: &Facts, state: &mut State) -> RequestInfo {
             return client::on_lookup_request(facts, state);
         }
         MessageContent::Other if admin::REQUESTS.contains(&facts.kind.id) && facts.is_complete => {
-            return RequestInfo::Admin(admin::requested(facts.message, &state.names).into());
+            return RequestInfo::Admin(Box::new(admin::AdminRequest::read(facts.message, &state.names)));
         }
 
         MessageContent::HeartbeatResponse(response) => broker::on_heartbeat_response(facts, response, state),
@@ -220,12 +220,12 @@ fn apply_other(facts: &Facts, state: &mut State) -> RequestInfo {
     }
     client::record_topic_ids(facts, state);
     if facts.is_complete
-        && let RequestInfo::Admin(requested) = facts.request_info
+        && let RequestInfo::Admin(request) = facts.request_info
     {
         // This response may have revealed the name of a topic id. Merge first, so that a deletion that the metadata log
         // has recorded by id is recognized as the same change.
         merge_named_topics(facts.id, state);
-        for change in admin::confirmed(facts.message, requested, &state.names) {
+        for change in admin::confirmed(facts.message, &request.changes, &state.names) {
             state.record_requested_change(change, facts);
         }
     }

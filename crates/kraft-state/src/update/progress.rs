@@ -583,6 +583,13 @@ pub(super) fn on_produce_response(
         };
         let first_append = || ProducedPartition::new(append, response, expired_timestamp);
         let key = (client, target);
+        if state.partitions.produced.get(&key).is_none() {
+            let numbering = state.numbering_of(client);
+            state
+                .partitions
+                .writers
+                .add(&state.names.bytes(target.topic), numbering);
+        }
         let produced = state.partitions.produced.get_or_insert_with(key, first_append);
 
         if let Some(transactional_id) = transactional_id {

@@ -18,10 +18,7 @@ impl State {
     /// Records that an exchange has proven `host` to be a proxy that connects from `sender`. The PDUs that it was
     /// suspected of forwarding are then copies.
     pub(super) fn confirm_proxy(&mut self, host: ProxyHost, sender: ProxyHost) {
-        self.connections.copies.proxies.insert(host, sender);
-        let is_forwarded =
-            |suspect: &SuspectedPdu| ProxyHost::of_client(suspect.sender, suspect.server, &self.names) == sender;
-        for suspect in self.connections.copies.decide(CopyStatus::Forwarded, is_forwarded) {
+        for suspect in self.connections.copies.add_proxy(host, sender) {
             self.mark_outbound(suspect.connection);
             self.retract_client_connection(&suspect);
         }
@@ -93,10 +90,7 @@ impl State {
 
     /// Lets the suspected PDUs of a connection count after all.
     pub fn clear_suspects(&mut self, id: ConnectionId) {
-        let cleared = self
-            .connections
-            .copies
-            .decide(CopyStatus::Original, |suspect| suspect.connection == id);
+        let cleared = self.connections.copies.decide(id, CopyStatus::Original);
         if cleared.is_empty() {
             return;
         }

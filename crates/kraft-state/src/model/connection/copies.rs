@@ -1,16 +1,14 @@
 //! The PDUs that are copies of others, from the far side of a NAT or of a TCP proxy. A copy is decoded like any other
 //! PDU, but it is neither counted nor diagnosed.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use foldhash::{HashMap, HashSet};
 use kraft_net::{ProxyHost, RelayedRequests};
-use kraft_protocol::util::{Cache, ConnectionId, Endpoint, FrameRef, Name, PduId};
+use kraft_protocol::util::{Cache, ConnectionId, Endpoint, FrameRef, Name, PduId, limits};
 
 use crate::facts::ClientKey;
 
-/// The maximum number of PDUs that are suspected at a time. Further ones count as originals.
-const MAX_SUSPECTS: usize = 1024;
 /// The maximum number of proxies that are remembered. One that was evicted has to be proven again.
 const MAX_PROXIES: usize = 1024;
 
@@ -82,7 +80,7 @@ pub(crate) struct SuspectedPdu {
     /// The client of that connection, which may be a proxy.
     pub client: ClientKey,
     /// The host that the packets come from. With a PROXY header, that is not the client's.
-    pub(crate) sender: Name,
+    pub(crate) sender: ProxyHost,
     /// The server of that connection.
     pub server: Endpoint,
 }
@@ -102,10 +100,19 @@ pub struct Copies {
     statuses: HashMap<PduId, CopyStatus>,
     /// The frame of the client's request, for each request that is forwarded or was ever suspected.
     pub(crate) original_frames: HashMap<PduId, FrameRef>,
-    /// The PDUs that are suspected now.
-    suspects: Vec<SuspectedPdu>,
-    /// The number of times that suspicions were decided.
+    /// The PDUs that are suspected now, by their connections.
+    suspects: HashMap<ConnectionId, Vec<SuspectedPdu>>,
+    suspect_count: usize,
+    /// Those connections, by the senders of their suspects.
+    suspect_connections: HashMap<ProxyHost, HashSet<ConnectionId>>,
+    /// The suspects that were decided last, with the latest at the end.
+    latest_decided: VecDeque<PduId>,
+    /// The number of all suspects that were decided.
     decisions: u64,
+    /// The number of requests that a limit has kept from being compared, by their servers, which are not proven to be proxies.
+    dropped_at: Cache<ProxyHost, u64, MAX_PROXIES>,
+    /// The number of requests that may count twice because of a limit.
+    pub uncompared: u64,
 }
 
 impl Copies {
@@ -121,8 +128,27 @@ impl Copies {
     }
 
     /// Whether there is room for another suspected request.
-    pub(crate) fn can_suspect(&self) -> bool {
-        self.suspects.len() < MAX_SUSPECTS
+    pub(crate) const fn can_suspect(&self) -> bool {
+        self.suspect_count < limits::PROXIED_REQUESTS
+    }
+
+    /// Counts a request to `server` that a limit has kept from being compared. That only matters if the server is a proxy.
+    pub(crate) fn add_dropped(&mut self, server: ProxyHost) {
+        if self.proxies.get(&server).is_some() {
+            self.uncompared += 1;
+        } else {
+            *self.dropped_at.entry(server) += 1;
+        }
+    }
+
+    /// Records that `host` is a proxy that connects from `sender`. Returns the suspects from there, which are now copies.
+    pub(crate) fn add_proxy(&mut self, host: ProxyHost, sender: ProxyHost) -> Vec<SuspectedPdu> {
+        self.proxies.insert(host, sender);
+        self.uncompared += self.dropped_at.remove(&host).unwrap_or(0);
+        let mut connections = Vec::from_iter(self.suspect_connections.remove(&sender).unwrap_or_default());
+        connections.sort_unstable_by_key(|connection| connection.0);
+        let decide = |connection| self.decide(connection, CopyStatus::Forwarded);
+        connections.into_iter().flat_map(decide).collect()
     }
 
     /// Records that a new PDU is a copy.
@@ -133,30 +159,43 @@ impl Copies {
     /// Records that a new PDU may be a copy.
     pub(crate) fn add_suspect(&mut self, suspect: SuspectedPdu) {
         self.statuses.insert(suspect.id, CopyStatus::Suspected);
-        self.suspects.push(suspect);
+        self.suspects.entry(suspect.connection).or_default().push(suspect);
+        self.suspect_count += 1;
+        let of_sender = self.suspect_connections.entry(suspect.sender).or_default();
+        of_sender.insert(suspect.connection);
     }
 
-    /// Gives the suspected PDUs that `is_decided` selects their final status, and returns them.
-    pub(crate) fn decide(
-        &mut self,
-        status: CopyStatus,
-        is_decided: impl Fn(&SuspectedPdu) -> bool,
-    ) -> Vec<SuspectedPdu> {
-        let decided: Vec<SuspectedPdu> = self.suspects.iter().copied().filter(&is_decided).collect();
-        if decided.is_empty() {
-            return decided;
-        }
-        self.suspects.retain(|suspect| !is_decided(suspect));
-        self.decisions += 1;
+    /// Gives the suspected PDUs of a connection their final status, and returns them.
+    pub(crate) fn decide(&mut self, connection: ConnectionId, status: CopyStatus) -> Vec<SuspectedPdu> {
+        let decided = self.suspects.remove(&connection).unwrap_or_default();
+        self.suspect_count -= decided.len();
+        self.decisions += decided.len() as u64;
         for suspect in &decided {
             self.statuses.insert(suspect.id, status);
+            if let Some(of_sender) = self.suspect_connections.get_mut(&suspect.sender)
+                && of_sender.remove(&connection)
+                && of_sender.is_empty()
+            {
+                self.suspect_connections.remove(&suspect.sender);
+            }
+            if self.latest_decided.len() == limits::PROXIED_REQUESTS {
+                self.latest_decided.pop_front();
+            }
+            self.latest_decided.push_back(suspect.id);
         }
         decided
     }
 
+    /// The suspects that were decided after this number of [decisions](Self::decisions); `None` if not all are remembered.
+    fn decided_after(&self, decisions: u64) -> Option<Vec<PduId>> {
+        let count = usize::try_from(self.decisions.checked_sub(decisions)?).ok()?;
+        let start = self.latest_decided.len().checked_sub(count)?;
+        Some(self.latest_decided.range(start..).copied().collect())
+    }
+
     /// The PDUs that are suspected now.
     pub(crate) fn suspects(&self) -> impl Iterator<Item = PduId> {
-        self.suspects.iter().map(|suspect| suspect.id)
+        self.suspects.values().flatten().map(|suspect| suspect.id)
     }
 
     /// Evicts the status of all PDUs except `needed`.
@@ -169,7 +208,7 @@ impl Copies {
 /// Holds something for each suspected PDU until that is decided.
 #[derive(Debug)]
 pub struct HeldSuspects<T> {
-    suspected: Vec<(PduId, T)>,
+    suspected: BTreeMap<PduId, T>,
     /// The value of [`Copies::decisions`] when `suspected` was last checked.
     decisions: u64,
 }
@@ -177,7 +216,7 @@ pub struct HeldSuspects<T> {
 impl<T> Default for HeldSuspects<T> {
     fn default() -> Self {
         HeldSuspects {
-            suspected: Vec::new(),
+            suspected: BTreeMap::new(),
             decisions: 0,
         }
     }
@@ -186,28 +225,27 @@ impl<T> Default for HeldSuspects<T> {
 impl<T> HeldSuspects<T> {
     /// Adds a PDU that is suspected now.
     pub fn push(&mut self, pdu: PduId, value: T) {
-        self.suspected.push((pdu, value));
+        self.suspected.insert(pdu, value);
     }
 
     /// Removes the PDUs that were decided since the last call, in capture order. Each comes with whether it is a copy.
     #[inline]
     pub fn take_decided(&mut self, copies: &Copies) -> Vec<(T, bool)> {
-        let mut decided = Vec::new();
-        if self.decisions != copies.decisions {
-            self.decisions = copies.decisions;
-            for (pdu, value) in std::mem::take(&mut self.suspected) {
-                match copies.status(pdu) {
-                    CopyStatus::Suspected => self.suspected.push((pdu, value)),
-                    status => decided.push((value, status.is_copy())),
-                }
-            }
+        let since = std::mem::replace(&mut self.decisions, copies.decisions);
+        if since == copies.decisions || self.suspected.is_empty() {
+            return Vec::new();
         }
-        decided
+        let all = || self.suspected.keys().copied().collect();
+        let mut candidates = copies.decided_after(since).unwrap_or_else(all);
+        candidates.retain(|pdu| copies.status(*pdu) != CopyStatus::Suspected);
+        candidates.sort_unstable();
+        let take = |pdu| Some((self.suspected.remove(&pdu)?, copies.status(pdu).is_copy()));
+        candidates.into_iter().filter_map(take).collect()
     }
 
     /// Like [`take_decided`](Self::take_decided), but removes all PDUs. In doubt, a PDU is no copy.
     pub fn take_all(&mut self, copies: &Copies) -> Vec<(T, bool)> {
-        let all = self.suspected.drain(..);
+        let all = std::mem::take(&mut self.suspected).into_iter();
         all.map(|(pdu, value)| (value, copies.status(pdu).is_copy())).collect()
     }
 }

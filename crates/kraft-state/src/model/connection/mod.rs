@@ -200,11 +200,13 @@ impl Connection {
     ///
     /// Call this only in the first pass; later passes use the recorded PDUs.
     pub fn first_pdu(&mut self, sender: Side, segment: &Segment) -> Option<u32> {
+        // Inside TLS, the first records may be lost although their bytes were captured.
+        let has_start = self.transport.gaps.has_first_segment[sender as usize] && self.is_plaintext();
         let flow = &mut self.transport.flows[sender as usize];
         if flow.follows_gap(segment) {
             self.transport.gaps.count_hole();
         }
-        if self.transport.gaps.lacks_start || self.transport.gaps.holes > 0 {
+        if self.transport.gaps.lacks_start || (self.transport.gaps.holes > 0 && !has_start) {
             flow.doubt_start();
         }
         let expected = ExpectedPdus {
@@ -214,11 +216,22 @@ impl Connection {
         flow.advance(segment, &expected)
     }
 
-    /// Whether a segment of `sender` can be recognized as the start of a PDU without the bytes before it.
+    /// Whether a segment of `sender` that follows a hole can be recognized as the start of a PDU.
     pub fn starts_pdu(&self, sender: Side, segment: &Segment) -> bool {
+        // The response to the next request has begun before the segment. But that is unknown if the snap length cuts messages, whose
+        // requests then count as answered at once.
+        let is_whole = segment.captured.len() == segment.length as usize && !self.transport.gaps.lacks_start;
+        let begun = self.exchanges.next_expected().map(|exchange| exchange.request);
+        let may_follow = |id| !is_whole || self.exchanges.first_with_id(id) != begun;
         let expected = ExpectedPdus {
             from_client: self.client.or(self.expected_client).map(|client| client == sender),
-            pending_api: &|id| self.exchanges.api_of(id),
+            pending_api: &|id| {
+                if may_follow(id) {
+                    self.exchanges.api_of(id)
+                } else {
+                    None
+                }
+            },
         };
         expected.is_start(segment)
     }
@@ -362,6 +375,11 @@ impl Connection {
     /// Whether a side has closed the connection.
     pub const fn is_closed(&self) -> bool {
         self.transport.closing.is_some()
+    }
+
+    /// Whether the response to a request may still come: the connection is open, and no later request has been answered.
+    pub fn may_answer(&self, request: PduId) -> bool {
+        !self.is_closed() && !self.exchanges.has_passed(request)
     }
 
     /// The frame after which a side reads nothing: its own FIN, or a reset by either side. Only the first close is known.

@@ -62,6 +62,7 @@ pub fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Dissection, Option
         body_version: 0,
         has_older_layout: false,
         is_malformed: false,
+        is_overwritten: false,
         inner: None,
         request: None,
         counterpart: counterpart_id.and_then(|id| state.capture.pdus.frame_ref(id)),

@@ -85,12 +85,14 @@ pub(super) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state
         }
         CopyStatus::Suspected => {
             let connection = state.connection(pdu.connection);
+            let server = decoded.server(connection);
+            let sender = connection.packet_endpoints()[client_side as usize].host;
             state.connections.copies.add_suspect(SuspectedPdu {
                 id: new_pdu.id,
                 connection: pdu.connection,
                 client: connection.client_key(client_side, new_pdu.id),
-                sender: connection.packet_endpoints()[client_side as usize].host,
-                server: decoded.server(connection),
+                sender: ProxyHost::of_client(sender, server, &state.names),
+                server,
             });
             // Diagnosing the copy of a Produce response would find the same offsets twice, and so invent lost records.
             dissection.api.is_some_and(|(key, _)| is_same_for_all_clients(key))
@@ -151,8 +153,12 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
         Some(inbound) if inbound.sender == request.sender && !is_workload_api(key) => CopyStatus::Original,
         Some(inbound) if proxies.get(&inbound.receiver) == Some(&request.sender) => CopyStatus::Forwarded,
         Some(inbound) if may_be_dual_write(&inbound, &request, state) => CopyStatus::Original,
-        Some(_) if expects_response && state.connections.copies.can_suspect() => CopyStatus::Suspected,
-        Some(_) => CopyStatus::Original,
+        Some(_) if !expects_response => CopyStatus::Original,
+        Some(_) if state.connections.copies.can_suspect() => CopyStatus::Suspected,
+        Some(_) => {
+            state.connections.copies.uncompared += 1;
+            CopyStatus::Original
+        }
     };
 
     if status == CopyStatus::Original {
@@ -268,6 +274,9 @@ fn classify_response(exchange: &Exchange<PendingRequest>, decoded: &DecodedPdu, 
             correlation_id: decoded.new_pdu.correlation_id,
             ..unnumbered
         };
+        if state.connections.copies.relayed.has_dropped(&request) {
+            state.connections.copies.add_dropped(request.receiver);
+        }
         let (key, _) = exchange.api;
         let hash_of_response = || match decoded.body {
             Some(_) if APIS_WITH_ADDRESSES.contains(&key) => hash_without_addresses(pdu.captured, decoded.tape),

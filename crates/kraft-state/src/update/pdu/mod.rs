@@ -18,6 +18,7 @@ pub use parties::record_hosts;
 
 use kraft_net::{Exchange, PduKind, Side};
 use kraft_protocol::bytes::{Fault, FieldId, LocatedFault, StructView, Tape};
+use kraft_protocol::decode::schema_registry::MessageNumbering;
 use kraft_protocol::decode::{ForwardedMessage, RecordsWanted};
 use kraft_protocol::schema::messages::{METADATA_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
 use kraft_protocol::schema::{self, MessageSpec, header};
@@ -91,6 +92,8 @@ pub struct Dissection {
     pub has_older_layout: bool,
     /// Whether the header or the body cannot be parsed. Then no value in the message proves anything.
     pub is_malformed: bool,
+    /// Whether an extract has overwritten the bytes that have made it malformed.
+    pub is_overwritten: bool,
     /// The message inside an Envelope.
     pub inner: Option<ForwardedMessage>,
     /// For a response: its request, if that was captured.
@@ -102,6 +105,16 @@ pub struct Dissection {
 }
 
 impl Dissection {
+    /// How the records of a topic in this message number the messages of a Protobuf schema. That depends on the sender of a request,
+    /// or on the producers of a fetched topic. `None` if the capture does not tell.
+    pub fn message_numbering(&self, pdu: &Pdu, topic: &[u8], state: &State) -> Option<MessageNumbering> {
+        if self.direction == Direction::Response {
+            return state.partitions.writers.numbering_of(topic);
+        }
+        let producer = state.connection(pdu.connection).client_key(pdu.sender, self.id?);
+        state.numbering_of(producer)
+    }
+
     /// Kafka's name of the API, or `None` if the key is unknown.
     pub fn api_name(&self) -> Option<&'static str> {
         let (key, _) = self.api?;
