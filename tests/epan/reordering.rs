@@ -1,9 +1,12 @@
 //! Tests that filters and reports find the messages whose segments are out of order, in one pass and in two.
 
+use std::collections::BTreeSet;
+
 use End::{Client, Server};
 use kraft_testing::capture_writer::{CaptureWriter, Connection, End};
 use kraft_testing::frames::{Frame, frames_in, pcap};
 use kraft_testing::produce::{request, response};
+use kraft_testing::recordings::read_capture;
 use kraft_testing::tls_twin::{TlsTwin, TwinOptions};
 
 use super::cut_packets::cut;
@@ -294,4 +297,55 @@ fn other_protocols_are_not_reordered() {
     let file = tshark().write("late-http.pcap", &writer.finish());
     let details = |options: &[&str]| tshark().run(&[options, &["-r", &file, "-Vx", "-Y", "tcp.port == 80"]].concat());
     assert_eq!(details(&[]), details(&["--disable-protocol", "kraft"]));
+}
+
+#[test]
+fn the_segments_that_have_waited_are_saved_with_a_message_that_ends_later() {
+    let mut writer = CaptureWriter::new();
+    let mut connection = opened(&mut writer, 50_000);
+    let long = request(VERSION, 2, "shop", 5000);
+    let segments = Vec::from_iter(long.chunks(MSS));
+    let frames = send_segments(&mut writer, &mut connection, &segments, [1, 0, 2, 3]);
+    let file = tshark().write("ends-later.pcap", &writer.finish());
+
+    let saved = tshark().folder("ends-later").join("saved.pcap");
+    let saved = saved.to_string_lossy();
+    tshark().run(&["-2", "-r", &file, "-Y", "kraft.correlation_id == 2", "-w", &saved]);
+    let lengths = tshark().run(&["-r", &saved, "-Tfields", "-etcp.len"]);
+    assert_eq!(lengths.lines().count(), frames.len());
+}
+
+/// A copy of a file in `tests/captures` that tshark may read.
+fn recorded(name: &str) -> String {
+    tshark().write(
+        &format!("{name}.pcap"),
+        &read_capture(format!("tests/captures/{name}.pcap.gz")),
+    )
+}
+
+#[test]
+fn hundreds_of_truncated_segments_may_wait() {
+    let file = recorded("snap-length-fetch");
+    let ids = BTreeSet::from_iter(found(&file, &[]).into_iter().map(|(_, id)| id));
+    assert_eq!(ids, BTreeSet::from([1, 2, 3, 4]));
+    let lines = tshark().run(&["-2", "-r", &file]);
+    assert!(!lines.contains("Dissector bug"));
+    assert!(lines.lines().all(|line| line.matches("Continuation").count() <= 3));
+}
+
+#[test]
+fn a_segment_that_only_looks_like_the_missing_start_of_a_response_does_not_overtake_it() {
+    assert_eq!(found(&recorded("late-start-plugin"), &[]).len(), 4);
+}
+
+#[test]
+fn no_preference_for_conversations_or_heuristics_loses_a_message() {
+    let preferences = tshark().run(&["-G", "defaultprefs"]);
+    let mut cases = vec![("proxy-header", "tcp.try_heuristic_first:TRUE")];
+    if preferences.contains("conversation_deinterlacing_key") {
+        cases.push(("reordered", "protocols.conversation_deinterlacing_key:VMI"));
+    }
+    for (name, preference) in cases {
+        assert_eq!(found(&recorded(name), &["-o", preference]).len(), 60, "{name}");
+    }
 }

@@ -159,6 +159,7 @@ int kraft_call_tcp(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb
 void kraft_clear_reordered_segments(void);
 gboolean kraft_is_delivering(void);
 gboolean kraft_is_withholding(void);
+conversation_t *kraft_tcp_conversation(const packet_info *pinfo, guint32 source_port, guint32 destination_port);
 conversation_t *kraft_conversation_of(tvbuff_t *tvb, const packet_info *pinfo);
 struct tcp_analysis *kraft_tcp_analysis_of(const conversation_t *conversation, dissector_handle_t handle);
 

@@ -198,11 +198,23 @@ claim_if_kafka_starts(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *cal
     conversation_state_of(pinfo)->first_kafka_frame = kraft_frame_of(pinfo);
     kraft_hand_over(pinfo, caller, pinfo->num, kraft_handle);
     if (caller->layer == KRAFT_FROM_TCP) {
-        const struct tcp_analysis *tcp = get_tcp_conversation_data(find_or_create_conversation(pinfo), pinfo);
+        conversation_t *conversation = kraft_tcp_conversation(pinfo, pinfo->srcport, pinfo->destport);
+        const struct tcp_analysis *tcp = conversation ? get_tcp_conversation_data(conversation, pinfo) : NULL;
 
         cancel_reassembly(tcp ? tcp->rev : NULL);
     }
     return TRUE;
+}
+
+/* Whether the dissector of the PROXY protocol has the connection, and passes its data on with the ports in the header. */
+static gboolean
+is_behind_proxy_header([[maybe_unused]] const packet_info *pinfo)
+{
+#if KRAFT_WIRESHARK >= 404
+    return pinfo->use_conv_addr_port_endpoints;
+#else
+    return FALSE;
+#endif
 }
 
 /* Whether the connection was claimed before. TCP remembers that itself, but other callers ask for each segment. */
@@ -211,7 +223,7 @@ is_claimed(packet_info *pinfo, const kraft_caller *caller)
 {
     guint32 first_frame;
 
-    if (caller->layer == KRAFT_FROM_TCP)
+    if (caller->layer == KRAFT_FROM_TCP && !is_behind_proxy_header(pinfo))
         return FALSE;
     first_frame = conversation_state_of(pinfo)->first_kafka_frame;
     return first_frame != 0 && first_frame <= kraft_frame_of(pinfo);
@@ -380,9 +392,9 @@ static dissector_handle_t implied_port_handle;
 
 /* Makes TCP call a dissector from this frame on, and forget what another one has asked for. */
 static void
-take_conversation(conversation_t *conversation, const packet_info *pinfo, dissector_handle_t handle)
+take_conversation(conversation_t *conversation, const conversation_t *of_tcp, const packet_info *pinfo, dissector_handle_t handle)
 {
-    const struct tcp_analysis *tcp = conversation_get_proto_data(conversation, proto_get_id_by_filter_name("tcp"));
+    const struct tcp_analysis *tcp = of_tcp ? conversation_get_proto_data(of_tcp, proto_get_id_by_filter_name("tcp")) : NULL;
 
     conversation_set_dissector_from_frame_number(conversation, pinfo->num, handle);
     if (tcp) {
@@ -400,11 +412,12 @@ kraft_reclaim_conversation(packet_info *pinfo, guint16 source_port, guint16 dest
 {
     conversation_t *conversation =
         find_conversation(pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP, source_port, destination_port, 0);
+    const conversation_t *of_tcp = kraft_tcp_conversation(pinfo, source_port, destination_port);
 
     if (!heuristic_is_on())
         return;
     if (conversation && hint.resumes && !has_other_dissector(source_port) && !has_other_dissector(destination_port)) {
-        take_conversation(conversation, pinfo, reclaimed_handle);
+        take_conversation(conversation, of_tcp, pinfo, reclaimed_handle);
         return;
     }
 
@@ -418,7 +431,7 @@ kraft_reclaim_conversation(packet_info *pinfo, guint16 source_port, guint16 dest
         conversation = conversation_new(pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP, source_port, destination_port, 0);
     if (!conversation_get_proto_data(conversation, proto_kraft)) {
         state_of(conversation)->implied_port = hint.implied_port;
-        take_conversation(conversation, pinfo, implied_port_handle);
+        take_conversation(conversation, of_tcp, pinfo, implied_port_handle);
     }
 }
 

@@ -14,6 +14,9 @@
 /* The layer numbers that are reserved for each delivery. */
 #define LAYERS_PER_DELIVERY 16
 
+/* Further deliveries leave no layers in their frame. epan gives up at 500 (preference gui.max_tree_depth). */
+#define MAX_LAYERS 100
+
 /* What the first pass has done with a segment. */
 typedef struct {
     guint32 sequence; /* tells it from other segments in a tunnel */
@@ -51,12 +54,32 @@ kraft_clear_reordered_segments(void)
     reordered_segments = NULL;
 }
 
-/* The conversation of a segment, before TCP has read its ports; NULL if there is none yet. */
+/*
+ * The conversation in which TCP keeps its state for these ports; NULL if there is none yet. With the preference
+ * protocols.conversation_deinterlacing_key, that is not the one by which it finds the next dissector.
+ */
+conversation_t *
+kraft_tcp_conversation(const packet_info *pinfo, guint32 source_port, guint32 destination_port)
+{
+#if KRAFT_WIRESHARK >= 406
+    return find_conversation_strat_xtd(pinfo, pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP, source_port,
+        destination_port, 0);
+#elif KRAFT_WIRESHARK >= 404
+    packet_info with_ports = *pinfo;
+
+    with_ports.srcport = source_port;
+    with_ports.destport = destination_port;
+    return find_conversation_strat(&with_ports, CONVERSATION_TCP, 0);
+#else
+    return find_conversation(pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP, source_port, destination_port, 0);
+#endif
+}
+
+/* That conversation for a segment, before TCP has read its ports. */
 conversation_t *
 kraft_conversation_of(tvbuff_t *tvb, const packet_info *pinfo)
 {
-    return find_conversation(pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP,
-        tvb_get_ntohs(tvb, TCP_SOURCE_PORT_AT), tvb_get_ntohs(tvb, TCP_DESTINATION_PORT_AT), 0);
+    return kraft_tcp_conversation(pinfo, tvb_get_ntohs(tvb, TCP_SOURCE_PORT_AT), tvb_get_ntohs(tvb, TCP_DESTINATION_PORT_AT));
 }
 
 /* What TCP, whose dissector is `handle`, knows of a conversation; NULL if it knows nothing, or if that is NULL. */
@@ -146,6 +169,15 @@ reassemble(const kraft_delivery *delivery, conversation_t *conversation, tvbuff_
     dissect_tcp_payload(bytes, pinfo, 0, info.seq, info.nxtseq, pinfo->srcport, pinfo->destport, tree, NULL, tcp, &info);
 }
 
+static void
+depend_on_frames_of(const kraft_delivery *delivery, packet_info *pinfo)
+{
+    for (guint32 i = 0; i < delivery->frame_count; i++) {
+        if (delivery->frames[i] != pinfo->num)
+            kraft_depend_on(pinfo, delivery->frames[i]);
+    }
+}
+
 /* Lets TCP dissect a delivery. An exception is shown, so that the next delivery is not lost. */
 static void
 dissect_delivery(const kraft_delivery *delivery, conversation_t *conversation, tvbuff_t *tvb, packet_info *pinfo,
@@ -153,12 +185,10 @@ dissect_delivery(const kraft_delivery *delivery, conversation_t *conversation, t
 {
     tvbuff_t *bytes = tvb_new_child_real_data(tvb, delivery->bytes, delivery->captured_length, (gint)delivery->length);
     const guint8 layer = pinfo->curr_layer_num;
+    const guint kept_layers = MAX(wmem_list_count(pinfo->layers), MAX_LAYERS);
 
     add_new_data_source(pinfo, bytes, "Reordered TCP");
-    for (guint32 i = 0; i < delivery->frame_count; i++) {
-        if (delivery->frames[i] != pinfo->num)
-            kraft_depend_on(pinfo, delivery->frames[i]);
-    }
+    depend_on_frames_of(delivery, pinfo);
     if (delivery->is_reversed)
         reverse_direction(pinfo);
     is_delivering = TRUE;
@@ -176,6 +206,8 @@ dissect_delivery(const kraft_delivery *delivery, conversation_t *conversation, t
         reverse_direction(pinfo);
     /* TCP finds a reassembled PDU by the number of its layer, and an incomplete PDU adds a layer only in the first pass. */
     pinfo->curr_layer_num = layer + LAYERS_PER_DELIVERY;
+    while (wmem_list_count(pinfo->layers) > kept_layers)
+        wmem_list_remove_frame(pinfo->layers, wmem_list_tail(pinfo->layers));
 }
 
 /* Takes the next delivery from Rust. Returns NULL after the last one. */
@@ -246,19 +278,44 @@ find_segment(tvbuff_t *tvb, packet_info *pinfo)
     return segment->sequence == tvb_get_ntohl(tvb, TCP_SEQUENCE_AT) ? segment : NULL;
 }
 
+/*
+ * If a frame needs one with deliveries, makes it depend on the frames that have waited for that one, too. From 4.2 on, Wireshark
+ * follows such chains itself when it saves the displayed packets.
+ */
+static void
+depend_on_waiting_frames([[maybe_unused]] packet_info *pinfo)
+{
+#if KRAFT_WIRESHARK < 402
+    /* New entries are put before those that are visited. */
+    for (const GSList *needed = pinfo->dependent_frames; needed; needed = needed->next) {
+        const guint32 frame = GPOINTER_TO_UINT(needed->data);
+        const reordered_segment *segment = (const reordered_segment *)wmem_tree_lookup32(reordered_segments, frame);
+
+        if (!segment || frame == pinfo->num)
+            continue;
+        for (wmem_list_frame_t *entry = wmem_list_head(segment->deliveries); entry; entry = wmem_list_frame_next(entry))
+            depend_on_frames_of((const kraft_delivery *)wmem_list_frame_data(entry), pinfo);
+    }
+#endif
+}
+
 /* Calls TCP, whose dissector is `handle`, for a segment. `hint` is empty in later passes. */
 int
 kraft_call_tcp(dissector_handle_t handle, kraft_tcp_hint hint, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree,
     void *data)
 {
     reordered_segment *segment = NULL;
+    int length = tvb_captured_length(tvb);
 
     if (hint.replaces_payload || hint.has_deliveries)
         segment = add_segment(tvb, pinfo, hint.replaces_payload);
     else if (reordered_segments && PINFO_FD_VISITED(pinfo))
         segment = find_segment(tvb, pinfo);
-    if (!segment)
-        return call_dissector_only(handle, tvb, pinfo, tree, data);
-    dissect_reordered(segment, handle, tvb, pinfo, tree, data);
-    return tvb_captured_length(tvb);
+    if (segment)
+        dissect_reordered(segment, handle, tvb, pinfo, tree, data);
+    else
+        length = call_dissector_only(handle, tvb, pinfo, tree, data);
+    if (reordered_segments)
+        depend_on_waiting_frames(pinfo);
+    return length;
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use kraft_capture::StreamChunk;
-use kraft_net::{Side, StreamKey};
+use kraft_net::{MAX_SIZE, Segment, Side, StreamKey};
 
 /// TCP does not begin to reassemble a PDU of which one segment has more bytes than this.
 const MAX_DELIVERY: usize = 1 << 20;
@@ -25,6 +25,28 @@ pub(in crate::epan) struct Delivery {
     pub(in crate::epan) frames: Vec<u32>,
 }
 
+impl Delivery {
+    /// Whether the snap length has cut the bytes.
+    pub(super) const fn is_cut(&self) -> bool {
+        self.bytes.len() < self.length as usize
+    }
+
+    /// Whether these bytes directly follow those of another delivery.
+    pub(super) fn follows(&self, previous: &Delivery) -> bool {
+        let is_next = previous.sequence.wrapping_add(previous.length) == self.sequence;
+        is_next && previous.sender == self.sender && previous.run_end == self.run_end
+    }
+
+    pub(super) fn to_segment(&self) -> Segment<'_> {
+        Segment {
+            captured: &self.bytes,
+            length: self.length,
+            sequence: None,
+            max_size: MAX_SIZE,
+        }
+    }
+}
+
 /// Joins the chunks that become readable in one direction.
 pub(super) struct DeliveryWriter<'a> {
     pub(super) deliveries: &'a mut VecDeque<Delivery>,
@@ -40,7 +62,7 @@ impl DeliveryWriter<'_> {
         }
         // TCP does not reassemble a segment that the snap length has cut, so that one stays apart.
         if let Some(last) = self.deliveries.back_mut()
-            && last.bytes.len() == last.length as usize
+            && !last.is_cut()
             && chunk.is_whole()
         {
             let is_next = last.sequence.wrapping_add(last.length) == chunk.sequence;

@@ -214,9 +214,36 @@ impl Reordering {
     /// Ends the current delivery, and begins the next one.
     pub(super) fn advance(&mut self, analysis: &mut Analysis) -> Option<&Delivery> {
         self.swap_framers(analysis);
-        self.current = self.pending.pop_front();
+        let previous = std::mem::replace(&mut self.current, self.pending.pop_front());
         self.swap_framers(analysis);
+        if let Some(previous) = previous {
+            self.join_continuations(&previous, analysis);
+        }
         self.current.as_ref()
+    }
+
+    /// Adds the deliveries in which no message starts to the current one, if the snap length has cut that. Each would add a layer
+    /// and a "Continuation" to the frame, and hundreds may have waited.
+    fn join_continuations(&mut self, previous: &Delivery, analysis: &Analysis) -> Option<()> {
+        let current = self.current.as_mut().filter(|it| it.is_cut() && it.follows(previous))?;
+        let state = analysis.state();
+        let stream = state.connections.streams.get(self.streams.get(&current.key)?.index)?;
+        let connection = state.connection(stream.connection?);
+        let rest = connection.transport.flows[current.sender as usize].partial_pdu_rest();
+        let is_continuation = |joined: &Delivery, next: &Delivery| match rest {
+            Some(rest) => joined.length.saturating_add(next.length) <= rest,
+            None => [joined, next]
+                .iter()
+                .all(|it| !connection.starts_pdu(it.sender, &it.to_segment())),
+        };
+        while let Some(next) = self
+            .pending
+            .pop_front_if(|next| next.follows(current) && is_continuation(current, next))
+        {
+            current.length += next.length;
+            current.frames.extend(next.frames);
+        }
+        Some(())
     }
 
     /// If the current delivery belongs to an overtaken run, swaps the framer of that run with that of the connection.
