@@ -194,6 +194,14 @@ fn a_file_with_topic_names_may_be_utf16() {
 }
 
 #[test]
+fn files_with_topic_names_may_be_joined_with_their_byte_order_marks() {
+    let text = std::fs::read_to_string("captures/questions/live.topics.txt").expect("the file exists");
+    let joined = write_file("topics-joined.txt", text.replace("Topic:", "\u{feff}Topic:"));
+    let from_joined = run(&["records", "--topic-names", &joined, NO_NAME]);
+    assert_eq!(from_joined.stdout, run(&["records", TOPIC_NAMES, NO_NAME]).stdout);
+}
+
+#[test]
 fn a_file_without_valid_topic_ids_is_an_error() {
     for (content, reason) in [
         (

@@ -9,6 +9,7 @@ use kraft_protocol::util::{Timestamp, limits};
 use pcap_file::DataLink;
 use pcap_file::pcap::{PcapParser, PcapTsResolution};
 
+use super::file_type::{Compression, SIGNATURE_LENGTH, explain_unreadable};
 use super::packet::{BlockError, FileBlock, NANOS_PER_SECOND, Packet};
 use super::pcapng::{self, DECRYPTION_SECRETS_BLOCK, PcapNgSection};
 
@@ -17,11 +18,6 @@ const BUFFER_SIZE: usize = 256 << 10;
 
 /// The length in bytes of the header before each packet in a pcap file.
 const PCAP_RECORD_HEADER: usize = 16;
-
-const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
-const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
-/// The skippable frame with which `pzstd` begins a file (RFC 8878, section 3.1.2).
-const PZSTD_MAGIC: [u8; 4] = [0x50, 0x2a, 0x4d, 0x18];
 
 /// A function that gets each TLS key log between the packets.
 pub(crate) type SecretsHandler<'a> = dyn FnMut(&[u8]) + 'a;
@@ -60,12 +56,11 @@ impl<'a> CaptureFile<'a> {
             source.by_ref().take(missing).read_to_end(&mut magic)
         })?;
         let source = io::Cursor::new(magic.clone()).chain(source);
-        let source: Box<dyn Read> = if magic.starts_with(&GZIP_MAGIC) {
-            Box::new(MultiGzDecoder::new(source))
-        } else if magic == ZSTD_MAGIC || magic == PZSTD_MAGIC {
-            Box::new(zstd::Decoder::new(source)?)
-        } else {
-            Box::new(source)
+        let compression = Compression::of(&magic);
+        let source: Box<dyn Read> = match compression {
+            Some(Compression::Gzip) => Box::new(MultiGzDecoder::new(source)),
+            Some(Compression::Zstd) => Box::new(zstd::Decoder::new(source)?),
+            None => Box::new(source),
         };
 
         let mut file = CaptureFile {
@@ -85,7 +80,14 @@ impl<'a> CaptureFile<'a> {
         match retry_while_blocked(|| file.next_block(&mut |_| {})) {
             Ok(ParsedBlock::Packet | ParsedBlock::Other) => Ok(file),
             Err(error) if error.raw_os_error().is_some() => Err(error),
-            Ok(ParsedBlock::EndOfFile) | Err(_) => Err(invalid_data(open_error_text(&magic))),
+            Ok(ParsedBlock::EndOfFile) | Err(_) => {
+                // A pipe may have delivered only a few bytes so far, but a tar archive is recognized by later ones.
+                while file.unread.end < SIGNATURE_LENGTH && file.fill_buffer().is_ok_and(|count| count > 0) {}
+                Err(invalid_data(explain_unreadable(
+                    &file.buffer[..file.unread.end],
+                    compression,
+                )))
+            }
         }
     }
 
@@ -269,23 +271,6 @@ fn retry_while_blocked<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Result
     }
 }
 
-/// Explains why a file that starts with these bytes could not be opened.
-fn open_error_text(magic: &[u8]) -> &'static str {
-    match magic {
-        [] => "it is empty",
-        [0xd4, 0xc3, 0xb2, 0xa1] | [0xa1, 0xb2, ..] | [0x4d, 0x3c, 0xb2, 0xa1] | b"\n\r\r\n" => {
-            "the file header is truncated or corrupt"
-        }
-        _ if magic == ZSTD_MAGIC || magic == PZSTD_MAGIC => {
-            "it is compressed with zstd, and is truncated or corrupt, needs a very large window, or has no capture inside. Try: zstdcat --long=31 FILE | kraftshark -"
-        }
-        [0x04, 0x22, 0x4d, 0x18] => "it is compressed with lz4. Use: lz4cat FILE | kraftshark -",
-        _ => {
-            "it is not a capture in pcap or pcapng format. If Wireshark opens it, convert it: editcap -F pcapng FILE NEW"
-        }
-    }
-}
-
-fn invalid_data(text: &'static str) -> io::Error {
-    io::Error::new(ErrorKind::InvalidData, text)
+fn invalid_data(text: impl Into<String>) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, text.into())
 }

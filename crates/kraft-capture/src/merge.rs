@@ -2,9 +2,7 @@
 
 use std::cell::Cell;
 use std::cmp::Reverse;
-use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
-use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::task::Poll;
 
@@ -15,52 +13,7 @@ use super::origins::FrameOrigin;
 use super::packet::Packet;
 use super::points::{CapturePoints, PointSet};
 use super::ring::{FileStart, RingWatcher};
-
-/// Where a capture comes from.
-pub(crate) enum CaptureSource<'a> {
-    /// A file, or a named pipe.
-    Path(PathBuf),
-    /// Any other reader, with its name for error messages.
-    Stream(String, Box<dyn Read + 'a>),
-}
-
-impl CaptureSource<'_> {
-    /// The path, or the name of the stream.
-    pub(crate) fn name(&self) -> String {
-        match self {
-            CaptureSource::Path(path) => path.display().to_string(),
-            CaptureSource::Stream(name, _) => name.clone(),
-        }
-    }
-
-    /// Returns this source for another pass.
-    ///
-    /// # Errors
-    /// Fails if the source is a stream or a pipe.
-    pub(crate) fn again(&self) -> io::Result<CaptureSource<'static>> {
-        match self {
-            CaptureSource::Path(path) if self.size().is_some() || !path.exists() || path.is_dir() => {
-                Ok(CaptureSource::Path(path.clone()))
-            }
-            _ => Err(io::Error::new(
-                ErrorKind::InvalidInput,
-                format!(
-                    "{} can be read only once, but an extract takes two passes. Save it to a file first",
-                    self.name()
-                ),
-            )),
-        }
-    }
-
-    /// The size in bytes. Returns `None` unless the source is a regular file.
-    pub(crate) fn size(&self) -> Option<u64> {
-        let CaptureSource::Path(path) = self else {
-            return None;
-        };
-        let metadata = fs::metadata(path).ok()?;
-        if metadata.is_file() { Some(metadata.len()) } else { None }
-    }
-}
+use super::source::{CaptureSource, SourceFile};
 
 /// A file that could not be read to its end.
 #[derive(Debug)]
@@ -80,7 +33,7 @@ struct DeferredFile {
     first_time: Timestamp,
     /// The index among the sources.
     source: u32,
-    path: PathBuf,
+    file: SourceFile,
 }
 
 /// The next packet of the merge.
@@ -138,10 +91,10 @@ impl<'a> MergedCaptures<'a> {
             merged.ring.add_file(&source.name());
             match (source, size) {
                 // The newest file of a running ring buffer may still be empty.
-                (CaptureSource::Path(path), Some(0)) if has_several => {
-                    merged.add_unreadable(&path, io::Error::other("it is empty"));
+                (CaptureSource::File(file), Some(0)) if has_several => {
+                    merged.add_unreadable(&file, io::Error::other("it is empty"));
                 }
-                (CaptureSource::Path(path), Some(_)) if has_several => merged.defer(path, index)?,
+                (CaptureSource::File(file), Some(_)) if has_several => merged.defer(file, index)?,
                 (source, _) => {
                     let name = source.name();
                     merged.open(source, index).map_err(|error| cannot_read(&name, &error))?;
@@ -156,17 +109,17 @@ impl<'a> MergedCaptures<'a> {
     }
 
     /// Reads the time of a file's first packet, and closes the file again.
-    fn defer(&mut self, path: PathBuf, source: u32) -> io::Result<()> {
-        let file = File::open(&path).and_then(CaptureFile::open);
-        let mut file = file.map_err(|error| cannot_read(&path.display().to_string(), &error))?;
-        let first_time = match file.advance(&mut |_| {}) {
-            Ok(true) => file.packet().time,
+    fn defer(&mut self, file: SourceFile, source: u32) -> io::Result<()> {
+        let capture = file.open().and_then(CaptureFile::open);
+        let mut capture = capture.map_err(|error| cannot_read(&file.name(), &error))?;
+        let first_time = match capture.advance(&mut |_| {}) {
+            Ok(true) => capture.packet().time,
             Ok(false) | Err(_) => Timestamp::MIN,
         };
         self.deferred.push(DeferredFile {
             first_time,
             source,
-            path,
+            file,
         });
         Ok(())
     }
@@ -176,8 +129,8 @@ impl<'a> MergedCaptures<'a> {
         let name = source.name();
         let bytes_read = Rc::clone(&self.bytes_read);
         let file = match source {
-            CaptureSource::Path(path) => {
-                let inner = File::open(&path)?;
+            CaptureSource::File(file) => {
+                let inner = file.open()?;
                 CaptureFile::open(CountingReader { inner, bytes_read })?
             }
             CaptureSource::Stream(_, inner) => CaptureFile::open(CountingReader { inner, bytes_read })?,
@@ -195,9 +148,9 @@ impl<'a> MergedCaptures<'a> {
         Ok(())
     }
 
-    fn add_unreadable(&mut self, path: &Path, error: io::Error) {
+    fn add_unreadable(&mut self, file: &SourceFile, error: io::Error) {
         self.damaged_files.push(DamagedFile {
-            name: path.display().to_string(),
+            name: file.name(),
             packets: 0,
             last_time: None,
             error,
@@ -262,12 +215,13 @@ impl<'a> MergedCaptures<'a> {
         self.deferred.pop()
     }
 
-    fn open_deferred(&mut self, file: &DeferredFile) {
-        match self.open(CaptureSource::Path(file.path.clone()), file.source) {
+    fn open_deferred(&mut self, deferred: &DeferredFile) {
+        let file = &deferred.file;
+        match self.open(CaptureSource::File(file.clone()), deferred.source) {
             Ok(()) => {}
-            Err(error) if is_limit_of_open_files(&error) => self.unopened_files.push(file.path.display().to_string()),
+            Err(error) if is_limit_of_open_files(&error) => self.unopened_files.push(file.name()),
             // A running ring buffer deletes its oldest file.
-            Err(error) => self.add_unreadable(&file.path, error),
+            Err(error) => self.add_unreadable(file, error),
         }
     }
 
@@ -329,9 +283,15 @@ impl<'a> MergedCaptures<'a> {
     pub(crate) fn position(&self) -> u64 {
         self.bytes_read.get()
     }
+
+    /// The [position](Self::position), and the total size in bytes. The total is `None` if a capture is a stream.
+    pub(crate) fn progress(&self) -> (u64, Option<u64>) {
+        (self.position(), self.size)
+    }
 }
 
-fn cannot_read(name: &str, error: &io::Error) -> io::Error {
+/// Adds the name of a capture to an error.
+pub(crate) fn cannot_read(name: &str, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{name} cannot be read: {error}"))
 }
 
@@ -375,9 +335,9 @@ impl OpenCapture<'_> {
 }
 
 /// A reader that counts its bytes.
-struct CountingReader<R> {
-    inner: R,
-    bytes_read: Rc<Cell<u64>>,
+pub(crate) struct CountingReader<R> {
+    pub(crate) inner: R,
+    pub(crate) bytes_read: Rc<Cell<u64>>,
 }
 
 impl<R: Read> Read for CountingReader<R> {

@@ -64,6 +64,10 @@ impl<'a> Messages<'a> {
     fn read_ahead(&mut self) -> bool {
         while !self.is_finished && !self.pipeline.processor.sink.observer.is_ready() {
             self.is_finished = self.pipeline.step() == ReadStep::End;
+            if self.pipeline.captures.size.is_none() {
+                let sink = &mut self.pipeline.processor.sink;
+                sink.observer.release_skipped(sink.analysis.state());
+            }
         }
         let sink = &mut self.pipeline.processor.sink;
         if self.is_finished {
@@ -156,6 +160,15 @@ impl MessageQueue {
         if queued.is_selected {
             self.queued_bytes += queued.message.memory_usage();
             self.queued.push_back(queued);
+        }
+    }
+
+    /// Ends the wait of the first message if a later request has been answered, so that a live capture goes on.
+    fn release_skipped(&mut self, state: &State) {
+        if let Some(first) = self.queued.front_mut()
+            && state.connection(first.connection).exchanges.has_passed(first.id)
+        {
+            first.awaits_response = false;
         }
     }
 

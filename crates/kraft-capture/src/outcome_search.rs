@@ -4,18 +4,24 @@
 
 use std::io;
 use std::panic::resume_unwind;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
 use kraft_state::OutcomeTrace;
 
 use super::name_search::NoObserver;
 use super::pipeline::{Pipeline, ReadStep};
+use super::search_progress::SearchProgress;
 
 /// The number of frames after which the settled outcomes are passed on. That takes a look at each remembered batch.
 const FRAMES_PER_UPDATE: u32 = 50_000;
 /// The number of updates that may wait for the export.
 const MAX_UPDATES_AHEAD: usize = 4;
+/// How often the progress of the search is reported while the export waits for it.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A function that opens the captures again, with a ledger that traces outcomes.
 type OpenAgain = Box<dyn FnOnce() -> io::Result<Pipeline<'static, NoObserver>> + Send>;
@@ -29,17 +35,25 @@ pub(crate) struct OutcomeSearch {
     reader: Option<(Receiver<Update>, JoinHandle<io::Result<()>>)>,
     trace: OutcomeTrace,
     settled_before: u32,
+    /// The number of bytes that the thread has read.
+    position: Arc<AtomicU64>,
+    /// The size of the captures in bytes.
+    size: Option<u64>,
+    progress: SearchProgress,
     /// The error that has ended the search.
     pub(crate) failure: Option<io::Error>,
 }
 
 impl OutcomeSearch {
-    pub(crate) fn new(open: OpenAgain) -> OutcomeSearch {
+    pub(crate) fn new(open: OpenAgain, size: Option<u64>, progress: SearchProgress) -> OutcomeSearch {
         OutcomeSearch {
             open: Some(open),
             reader: None,
             trace: OutcomeTrace::default(),
             settled_before: 0,
+            position: Arc::default(),
+            size,
+            progress,
             failure: None,
         }
     }
@@ -48,13 +62,15 @@ impl OutcomeSearch {
     pub(crate) fn outcomes_in(&mut self, frame: u32) -> Option<&OutcomeTrace> {
         if let Some(open) = self.open.take() {
             let (sender, receiver) = sync_channel(MAX_UPDATES_AHEAD);
-            match thread::Builder::new().spawn(move || open().map(|pipeline| read_ahead(pipeline, &sender))) {
+            let position = Arc::clone(&self.position);
+            let search = move || open().map(|pipeline| read_ahead(pipeline, &sender, &position));
+            match thread::Builder::new().spawn(search) {
                 Ok(thread) => self.reader = Some((receiver, thread)),
                 Err(error) => self.failure = Some(error),
             }
         }
         while self.settled_before <= frame {
-            let Ok((trace, settled_before)) = self.reader.as_ref()?.0.recv() else {
+            let Some((trace, settled_before)) = self.next_update() else {
                 let (_, thread) = self.reader.take()?;
                 self.failure = thread.join().unwrap_or_else(|panic| resume_unwind(panic)).err();
                 return None;
@@ -65,12 +81,28 @@ impl OutcomeSearch {
         }
         Some(&self.trace)
     }
+
+    /// Waits for the thread. Returns `None` if it has ended.
+    fn next_update(&mut self) -> Option<Update> {
+        let (updates, _) = self.reader.as_ref()?;
+        loop {
+            let result = updates.recv_timeout(PROGRESS_INTERVAL);
+            if !matches!(result, Err(RecvTimeoutError::Timeout)) {
+                self.progress.stop();
+                return result.ok();
+            }
+            self.progress.update((self.position.load(Ordering::Relaxed), self.size));
+        }
+    }
 }
 
 /// Reads to the end of the captures, or until nobody takes the updates.
-fn read_ahead(mut pipeline: Pipeline<NoObserver>, updates: &SyncSender<Update>) {
+fn read_ahead(mut pipeline: Pipeline<NoObserver>, updates: &SyncSender<Update>, position: &AtomicU64) {
     loop {
-        let is_at_end = (0..FRAMES_PER_UPDATE).any(|_| pipeline.step() == ReadStep::End);
+        let is_at_end = (0..FRAMES_PER_UPDATE).any(|_| {
+            position.store(pipeline.captures.position(), Ordering::Relaxed);
+            pipeline.step() == ReadStep::End
+        });
         let analysis = &mut pipeline.processor.sink.analysis;
         let update = if is_at_end {
             (analysis.state().final_outcomes().unwrap_or_default(), u32::MAX)

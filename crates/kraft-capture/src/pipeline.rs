@@ -14,6 +14,7 @@ use super::link::SkippedPackets;
 use super::merge::{DamagedFile, MergedCaptures, MergedPacket};
 use super::origins::FrameOrigins;
 use super::processor::FrameProcessor;
+use super::progress::ReaderProgress;
 use super::ring::RingGap;
 use super::time_selection::{TimeBounds, TimePlace, TimeSelection};
 
@@ -26,37 +27,6 @@ pub enum ReadStep {
     WouldBlock,
     /// All captures were read to their end.
     End,
-}
-
-/// How far a [`Reader`](crate::Reader) has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ReaderProgress {
-    /// The number of bytes that were read.
-    pub position: u64,
-    /// The number of bytes that will be read in all; `None` if a capture is a stream.
-    pub size: Option<u64>,
-    /// Whether a stream has no data at the moment.
-    pub is_waiting: bool,
-}
-
-impl ReaderProgress {
-    pub(crate) fn of(captures: &MergedCaptures, is_waiting: bool) -> ReaderProgress {
-        ReaderProgress {
-            position: captures.position(),
-            size: captures.size,
-            is_waiting,
-        }
-    }
-
-    /// Converts the progress within pass 0 or pass 1 into the overall progress of both passes.
-    pub(crate) fn as_pass(self, pass: u64) -> ReaderProgress {
-        ReaderProgress {
-            position: self.position + pass * self.size.unwrap_or(0),
-            size: self.size.map(|size| 2 * size),
-            ..self
-        }
-    }
 }
 
 /// A function that is called after each frame, and can stop the reading.
@@ -182,7 +152,7 @@ impl<'a, O: PduObserver> Pipeline<'a, O> {
 
     /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
     pub(crate) fn progress(&self) -> (u64, Option<u64>) {
-        (self.captures.position(), self.captures.size)
+        self.captures.progress()
     }
 
     /// Describes the damaged and the missing files in the selected time, and the packets that could not be parsed.

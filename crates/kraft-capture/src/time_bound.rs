@@ -1,14 +1,18 @@
 //! The start or the end of a selected time, as a user writes it.
 
 use std::io;
+use std::ops::Range;
 use std::str::FromStr;
 use std::time::Duration;
 
 use kraft_protocol::util::{TimeDelta, Timestamp};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
+use time::format_description::parse_owned;
+use time::parsing::Parsed;
+use time::{Date, OffsetDateTime, Time, UtcOffset};
 
 const DAY: TimeDelta = TimeDelta::from_secs(24 * 60 * 60);
+/// A time of day without an offset that is further from a capture is probably a local time. No zone is nearer to UTC.
+pub(crate) const MAX_UNZONED_DISTANCE: TimeDelta = TimeDelta::from_secs(15 * 60);
 
 /// A point in the time of a capture, for [`Reader::since`](crate::Reader::since) and [`until`](crate::Reader::until).
 ///
@@ -21,6 +25,9 @@ pub enum TimeBound {
     At(Timestamp),
     /// This long after midnight UTC: the first such time in the capture, or else the one nearest to it.
     TimeOfDay(Duration),
+    /// Like `TimeOfDay`, for a text without an offset. Reading a file fails if this is more than 15 minutes outside of it, because
+    /// a local time was probably meant.
+    UnzonedTimeOfDay(Duration),
     /// This long after the first packet.
     AfterStart(Duration),
     /// This long before the last packet. This needs files, not a stream.
@@ -28,12 +35,26 @@ pub enum TimeBound {
 }
 
 impl TimeBound {
-    /// Whether [`resolve`](Self::resolve) depends on the end of a capture with this start.
-    pub(crate) fn depends_on_end(self, start: Timestamp) -> bool {
+    /// How far a capture with this start has to be read. Whether it goes on after that time does not matter for this bound.
+    pub(crate) fn needed_end(self, start: Timestamp) -> Timestamp {
+        let Some(time) = self.time_of_day() else {
+            return match self {
+                TimeBound::BeforeEnd(_) => Timestamp::MAX,
+                _ => start,
+            };
+        };
+        let next = next_occurrence(time, start);
         match self {
-            TimeBound::At(_) | TimeBound::AfterStart(_) => false,
-            TimeBound::TimeOfDay(time) => next_occurrence(time, start) - start > DAY / 2,
-            TimeBound::BeforeEnd(_) => true,
+            _ if next - start > DAY / 2 => next,
+            TimeBound::UnzonedTimeOfDay(_) => next - MAX_UNZONED_DISTANCE,
+            _ => start,
+        }
+    }
+
+    const fn time_of_day(self) -> Option<Duration> {
+        match self {
+            TimeBound::TimeOfDay(time) | TimeBound::UnzonedTimeOfDay(time) => Some(time),
+            _ => None,
         }
     }
 
@@ -43,13 +64,30 @@ impl TimeBound {
             TimeBound::At(time) => time,
             TimeBound::AfterStart(duration) => start + to_delta(duration),
             TimeBound::BeforeEnd(duration) => end - to_delta(duration),
-            TimeBound::TimeOfDay(time) => {
+            TimeBound::TimeOfDay(time) | TimeBound::UnzonedTimeOfDay(time) => {
                 let next = next_occurrence(time, start);
                 let previous = next - DAY;
                 if next - end <= start - previous { next } else { previous }
             }
         }
     }
+}
+
+/// The time that two bounds select in a stream that begins at `start`. It may go on for ever, so an end is never in its past.
+pub(crate) fn resolve_in_stream(
+    since: Option<TimeBound>,
+    until: Option<TimeBound>,
+    start: Timestamp,
+) -> Range<Timestamp> {
+    let from = since.map_or(Timestamp::MIN, |since| since.resolve(start, start));
+    let Some(end_of_day) = until.and_then(TimeBound::time_of_day) else {
+        return from..until.map_or(Timestamp::MAX, |until| until.resolve(start, start));
+    };
+    let Some(start_of_day) = since.and_then(TimeBound::time_of_day) else {
+        return from..next_occurrence(end_of_day, from.max(start));
+    };
+    let end = next_occurrence(end_of_day, start);
+    next_occurrence(start_of_day, end - DAY + TimeDelta(1))..end
 }
 
 fn to_delta(duration: Duration) -> TimeDelta {
@@ -79,45 +117,79 @@ impl FromStr for TimeBound {
         let bound = if text.contains(':') {
             parse_time(text)
         } else if let Some(duration) = text.strip_prefix('-') {
-            humantime::parse_duration(duration).ok().map(TimeBound::BeforeEnd)
+            parse_duration(duration).map(TimeBound::BeforeEnd)
         } else {
             let duration = text.strip_prefix('+').unwrap_or(text);
-            humantime::parse_duration(duration).ok().map(TimeBound::AfterStart)
+            parse_duration(duration).map(TimeBound::AfterStart)
         };
         bound.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, ADVICE))
     }
 }
 
-/// Parses RFC 3339, and the shorter forms in logs and in our output: the date, the seconds and the offset are optional.
-fn parse_time(text: &str) -> Option<TimeBound> {
-    let text = text.to_ascii_uppercase().replace("UTC", "Z").replace(',', ".");
-    let (date, rest) = match text.split_once(['T', ' ']) {
-        Some((date, rest)) if !date.contains(':') => (Some(date), rest),
-        _ => (None, &*text),
-    };
-    let (clock, offset) = rest.split_at(rest.find(['Z', '+', '-']).unwrap_or(rest.len()));
-    let offset = if offset.is_empty() { "Z" } else { offset };
-    let (hours, rest) = clock.trim().split_once(':')?;
-    let seconds = if rest.contains(':') { "" } else { ":00" };
+fn parse_duration(text: &str) -> Option<Duration> {
+    /// `humantime` panics if a sum comes close to 2^64 seconds. Within these limits, none can.
+    const MAX_LENGTH: usize = 64;
+    const MAX_DIGITS: usize = 10;
 
-    let whole = format!("{}T{hours:0>2}:{rest}{seconds}{offset}", date.unwrap_or("1970-01-01"));
-    let nanos = i64::try_from(OffsetDateTime::parse(&whole, &Rfc3339).ok()?.unix_timestamp_nanos()).ok()?;
-    Some(match date {
-        Some(_) => TimeBound::At(Timestamp(nanos)),
-        None => TimeBound::TimeOfDay(Duration::from_nanos(nanos.rem_euclid(DAY.0).unsigned_abs())),
+    let mut numbers = text.split(|character: char| !character.is_ascii_digit() && !character.is_whitespace());
+    if text.len() > MAX_LENGTH || numbers.any(|number| number.trim().len() > MAX_DIGITS) {
+        return None;
+    }
+    humantime::parse_duration(text).ok()
+}
+
+/// Parses RFC 3339, and the forms in logs and in our output: the date, the seconds and the offset are optional.
+fn parse_time(text: &str) -> Option<TimeBound> {
+    const FORMAT: &str = "[optional [[year]-[month]-[day][first [T] [ ]]]]\
+        [hour padding:none]:[minute][optional [:[second][optional [[first [.] [,]][subsecond]]]]]\
+        [optional [ ]][optional [[first [Z] [UTC]]]]\
+        [optional [[offset_hour sign:mandatory][optional [[optional [:]][offset_minute]]]]]";
+
+    let text = text.to_ascii_uppercase();
+    let format = parse_owned::<2>(FORMAT).expect("the format is valid");
+    let mut parsed = Parsed::new();
+    if !parsed.parse_item(text.as_bytes(), &format).ok()?.is_empty() {
+        return None;
+    }
+    let date = match parsed.year() {
+        Some(_) => Date::try_from(parsed).ok()?,
+        None => OffsetDateTime::UNIX_EPOCH.date(),
+    };
+    let offset = match parsed.offset_hour() {
+        Some(_) => UtcOffset::try_from(parsed).ok()?,
+        None => UtcOffset::UTC,
+    };
+    let time = OffsetDateTime::new_in_offset(date, Time::try_from(parsed).ok()?, offset);
+    let nanos = i64::try_from(time.unix_timestamp_nanos()).ok()?;
+    let of_day = Duration::from_nanos(nanos.rem_euclid(DAY.0).unsigned_abs());
+    Some(if parsed.year().is_some() {
+        TimeBound::At(Timestamp(nanos))
+    } else if parsed.offset_hour().is_some() || text.ends_with(char::is_alphabetic) {
+        TimeBound::TimeOfDay(of_day)
+    } else {
+        TimeBound::UnzonedTimeOfDay(of_day)
     })
 }
 
 #[cfg(test)]
 mod tests {
+    use time::format_description::well_known::Rfc3339;
+
     use super::*;
 
+    fn parse(text: &str) -> TimeBound {
+        text.parse().expect(text)
+    }
+
+    fn absolute(text: &str) -> Timestamp {
+        parse(text).resolve(Timestamp(0), Timestamp(0))
+    }
+
     fn resolve(text: &str, start: &str, end: &str) -> String {
-        let parse = |text: &str| text.parse::<TimeBound>().expect("it is valid");
-        let [start, end] = [start, end].map(|text| parse(text).resolve(Timestamp(0), Timestamp(0)));
+        let [start, end] = [start, end].map(absolute);
         let bound = parse(text);
         let time = bound.resolve(start, end);
-        assert!(bound.depends_on_end(start) || bound.resolve(start, start) == time);
+        assert_eq!(bound.resolve(start, bound.needed_end(start).clamp(start, end)), time);
         time.date_time().format(&Rfc3339).expect("it has a date")
     }
 
@@ -129,7 +201,11 @@ mod tests {
             (" 09:05:07,25 ", "09:05:07.25"),
             ("09:05:07 UTC", "09:05:07"),
             ("10:05+01:00", "09:05:00"),
+            ("10:05+0100", "09:05:00"),
+            ("10:05 UTC+01", "09:05:00"),
+            ("08:35-00:30", "09:05:00"),
             ("23:05:00 -10:00", "09:05:00"),
+            ("2026-12-25 10:05:07,250 +0100", "09:05:07.25"),
             ("2026-12-25T09:05:07.000000001Z", "09:05:07.000000001"),
             ("2026-12-25 09:05:07", "09:05:07"),
             ("2026-12-25t14:35+05:30", "09:05:00"),
@@ -157,6 +233,10 @@ mod tests {
             "yesterday",
             "2026-12-25",
             "9999-01-01 00:00",
+            "2026-02-30 00:00",
+            "12:04+1",
+            "18446744073709551615s 1000ms",
+            "1844674407 3709551615s 1000ms",
         ] {
             assert!(text.parse::<TimeBound>().is_err(), "{text}");
         }
@@ -177,5 +257,24 @@ mod tests {
             resolve("12:00", "2026-12-24 06:00", "2026-12-26 18:00"),
             "2026-12-24T12:00:00Z"
         );
+    }
+
+    #[test]
+    fn the_end_in_a_stream_is_never_before_its_start() {
+        for (since, until, expected) in [
+            (None, "08:00", ["", "25 08:00"]),
+            (None, "19:00", ["", "24 19:00"]),
+            (Some("2h"), "19:00", ["24 20:00", "25 19:00"]),
+            (Some("23:00"), "01:00", ["24 23:00", "25 01:00"]),
+            (Some("08:00"), "09:00", ["25 08:00", "25 09:00"]),
+            (Some("17:00"), "18:30", ["24 17:00", "24 18:30"]),
+        ] {
+            let range = resolve_in_stream(since.map(parse), Some(parse(until)), absolute("2026-12-24 18:00"));
+            let [start, end] = expected.map(|text| match text {
+                "" => Timestamp::MIN,
+                _ => absolute(&format!("2026-12-{text}")),
+            });
+            assert_eq!(range, start..end, "{since:?} {until}");
+        }
     }
 }

@@ -6,8 +6,10 @@ use std::task::Poll;
 
 use kraft_protocol::util::{TimeDelta, Timestamp};
 
-use super::merge::{CaptureSource, MergedCaptures};
-use super::time_bound::TimeBound;
+use super::merge::MergedCaptures;
+use super::search_progress::SearchProgress;
+use super::source::{CaptureSource, files_of, sources_of};
+use super::time_bound::{MAX_UNZONED_DISTANCE, TimeBound, resolve_in_stream};
 
 /// How much later than a selected packet another one may be that precedes it in the capture.
 const MAX_DISORDER: TimeDelta = TimeDelta::from_secs(1);
@@ -29,12 +31,12 @@ impl TimeBounds {
     /// Makes the bounds absolute if the captures are files, so that all passes agree even if a file grows.
     ///
     /// # Errors
-    /// If a file cannot be opened, or if a bound counts from the end of a stream.
-    pub(crate) fn fix(&mut self, sources: &[CaptureSource]) -> io::Result<()> {
+    /// If a file cannot be opened, if a bound counts from the end of a stream, or if it seems to be a local time.
+    pub(crate) fn fix(&mut self, sources: &[CaptureSource], progress: SearchProgress) -> io::Result<()> {
         if self.iter().all(|bound| matches!(bound, TimeBound::At(_))) {
             return Ok(());
         }
-        let Ok(files) = sources.iter().map(CaptureSource::again).collect() else {
+        let Ok(files) = files_of(sources) else {
             if self.iter().any(|bound| matches!(bound, TimeBound::BeforeEnd(_))) {
                 let text = "A pipe has no known end, so no time can count from it. Save the capture to a file first";
                 return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
@@ -42,22 +44,72 @@ impl TimeBounds {
             return Ok(());
         };
 
-        let mut captures = MergedCaptures::new(files)?;
-        let mut times = std::iter::from_fn(|| match captures.next_packet(&mut |_| {}) {
-            Poll::Ready(Some(merged)) => Some(merged.packet.time),
-            Poll::Ready(None) | Poll::Pending => None,
-        });
-        let Some(start) = times.next() else { return Ok(()) };
-        let needs_end = self.iter().any(|bound| bound.depends_on_end(start));
-        let end = if needs_end {
-            times.fold(start, Timestamp::max)
-        } else {
-            start
+        let mut captures = MergedCaptures::new(sources_of(&files))?;
+        let Some(start) = next_time(&mut captures) else {
+            return Ok(());
         };
-        for bound in [&mut self.since, &mut self.until].into_iter().flatten() {
-            *bound = TimeBound::At(bound.resolve(start, end));
-        }
+        let mut scan = TimeScan {
+            captures,
+            progress,
+            start,
+            end: start,
+        };
+        let since = self.since.map(|bound| scan.resolve(bound, start)).transpose()?;
+        let from = since.map_or(start, |since| since.max(start));
+        let until = self.until.map(|bound| scan.resolve(bound, from)).transpose()?;
+        self.since = since.map(TimeBound::At);
+        self.until = until.map(TimeBound::At);
         Ok(())
+    }
+}
+
+/// Reads the times of the packets in files, as far as the bounds depend on them.
+struct TimeScan {
+    captures: MergedCaptures<'static>,
+    progress: SearchProgress,
+    /// The time of the first packet.
+    start: Timestamp,
+    /// The latest time so far.
+    end: Timestamp,
+}
+
+impl TimeScan {
+    /// The time that a bound means. A time of day is looked for `from` a time on.
+    fn resolve(&mut self, bound: TimeBound, from: Timestamp) -> io::Result<Timestamp> {
+        let from = match bound {
+            TimeBound::AfterStart(_) => self.start,
+            _ => from,
+        };
+        self.read_until(bound.needed_end(from));
+        let time = bound.resolve(from, self.end);
+        let distance = (self.start - time).max(time - self.end);
+        if distance <= MAX_UNZONED_DISTANCE || !matches!(bound, TimeBound::UnzonedTimeOfDay(_)) {
+            return Ok(time);
+        }
+        self.read_until(Timestamp::MAX);
+        let text = format!(
+            "The time {} is outside of the capture. {}",
+            describe_time(time),
+            describe_capture(self.start, self.end)
+        );
+        Err(io::Error::new(io::ErrorKind::InvalidInput, text))
+    }
+
+    fn read_until(&mut self, end: Timestamp) {
+        while self.end < end
+            && let Some(time) = next_time(&mut self.captures)
+        {
+            self.end = self.end.max(time);
+            self.progress.update(self.captures.progress());
+        }
+        self.progress.stop();
+    }
+}
+
+fn next_time(captures: &mut MergedCaptures) -> Option<Timestamp> {
+    match captures.next_packet(&mut |_| {}) {
+        Poll::Ready(Some(merged)) => Some(merged.packet.time),
+        Poll::Ready(None) | Poll::Pending => None,
     }
 }
 
@@ -105,9 +157,7 @@ impl TimeSelection {
         if let Some(seen) = &mut self.seen {
             *seen = time.min(*seen.start())..=time.max(*seen.end());
         } else {
-            let resolve = |bound: TimeBound| bound.resolve(time, time);
-            self.range.start = self.bounds.since.map_or(Timestamp::MIN, resolve);
-            self.range.end = self.bounds.until.map_or(Timestamp::MAX, resolve);
+            self.range = resolve_in_stream(self.bounds.since, self.bounds.until, time);
             self.seen = Some(time..=time);
             on_range(self.range.clone());
         }
@@ -141,13 +191,19 @@ impl TimeSelection {
             (Some(_), None) => format!("from {since} on"),
             (None, _) => format!("before {until}"),
         };
-        let [start, end] = [*seen.start(), *seen.end()].map(describe_time);
         let text = format!(
-            "There is no packet {selected}. The capture runs from {start} to {end}. These times are in UTC; \
-             for another zone, add its offset, as in 13:04+01:00"
+            "There is no packet {selected}. {}",
+            describe_capture(*seen.start(), *seen.end())
         );
         Err(io::Error::new(io::ErrorKind::InvalidInput, text))
     }
+}
+
+fn describe_capture(start: Timestamp, end: Timestamp) -> String {
+    let [start, end] = [start, end].map(describe_time);
+    format!(
+        "The capture runs from {start} to {end}. These times are in UTC; for another zone, add its offset, as in 13:04+01:00"
+    )
 }
 
 fn describe_time(time: Timestamp) -> String {

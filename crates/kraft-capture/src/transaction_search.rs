@@ -6,6 +6,7 @@ use kraft_protocol::bytes::Tape;
 
 use super::dissect::PduObserver;
 use super::pipeline::{Pipeline, ReadStep};
+use super::search_progress::SearchProgress;
 
 /// A function that opens the captures again. It returns `None` if they can be read only once.
 type OpenAgain = Box<dyn FnOnce() -> Option<Pipeline<'static, TransactionLog>>>;
@@ -15,14 +16,16 @@ pub(crate) struct TransactionSearch {
     open: Option<OpenAgain>,
     pipeline: Option<Box<Pipeline<'static, TransactionLog>>>,
     is_at_end: bool,
+    progress: SearchProgress,
 }
 
 impl TransactionSearch {
-    pub(crate) fn new(open: OpenAgain) -> TransactionSearch {
+    pub(crate) fn new(open: OpenAgain, progress: SearchProgress) -> TransactionSearch {
         TransactionSearch {
             open: Some(open),
             pipeline: None,
             is_at_end: false,
+            progress,
         }
     }
 
@@ -37,9 +40,11 @@ impl TransactionSearch {
             log.forget_before(write);
             let outcome = log.outcome_of(write);
             if outcome.is_some() || self.is_at_end {
+                self.progress.stop();
                 return outcome;
             }
             self.is_at_end = pipeline.step() == ReadStep::End;
+            self.progress.update(pipeline.progress());
         }
     }
 }

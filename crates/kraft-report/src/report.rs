@@ -182,7 +182,7 @@ impl Report {
         writeln!(out)
     }
 
-    /// Parses the output of [`write_json`](Report::write_json) or of `tshark -z kraft,json`.
+    /// Parses the output of [`write_json`](Report::write_json) or of `tshark -z kraft,json`, also as PowerShell saves it.
     ///
     /// # Errors
     /// Fails if the JSON is not a report, or has another format version.
@@ -193,11 +193,12 @@ impl Report {
         struct FormatProbe {
             format: u32,
         }
-        let FormatProbe { format } = serde_json::from_slice(json)?;
+        let (json, ..) = encoding_rs::UTF_8.decode(json);
+        let FormatProbe { format } = serde_json::from_str(&json)?;
         if format != FORMAT {
             let message = format!("The report has format {format}, but this version reads format {FORMAT}");
             return Err(io::Error::new(io::ErrorKind::InvalidData, message));
         }
-        Ok(serde_json::from_slice(json)?)
+        Ok(serde_json::from_str(&json)?)
     }
 }

@@ -3,8 +3,9 @@
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, LineWriter, Write};
 use std::ops::ControlFlow;
 use std::process::ExitCode;
+use std::sync::LazyLock;
 
-use kraft_capture::{NameSearchEvent, Reader, ReaderProgress};
+use kraft_capture::{Reader, ReaderProgress};
 use kraft_report::NotRead;
 
 use crate::arguments::{BaselineArguments, ExportInput, MessagesArguments};
@@ -12,7 +13,7 @@ use crate::exit_status::EXIT_INCOMPLETE;
 use crate::files::{is_pipe, reader_of};
 use crate::messages::print_message;
 use crate::pipe;
-use crate::progress::DelayedBar;
+use crate::progress_bar::{self, BarFeed};
 
 /// The size of the output buffer in bytes, which is that of a pipe on Linux.
 pub(crate) const OUTPUT_BUFFER_SIZE: usize = 64 << 10;
@@ -22,6 +23,11 @@ pub(crate) struct Output;
 
 impl Write for Output {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        static IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stdout().is_terminal());
+
+        if *IS_TERMINAL {
+            progress_bar::clear();
+        }
         io::stdout().write(bytes).map_err(output_error)
     }
 
@@ -64,14 +70,12 @@ pub(crate) fn run_messages(arguments: &MessagesArguments) -> io::Result<ExitCode
         if arguments.list {
             reader = reader.list();
         }
-        let is_terminal = io::stdout().is_terminal();
-        let out: Box<dyn Write> = if is_terminal || is_live(&arguments.input) {
+        let out: Box<dyn Write> = if io::stdout().is_terminal() || is_live(&arguments.input) {
             Box::new(LineWriter::with_capacity(OUTPUT_BUFFER_SIZE, Output))
         } else {
             Box::new(BufWriter::with_capacity(OUTPUT_BUFFER_SIZE, Output))
         };
-        // The bar would be drawn between the lines.
-        let reader = reader.on_progress(progress_handler(!is_terminal));
+        let reader = reader.on_progress(progress_handler());
         let written = reader.write_messages(&arguments.api, out)?;
         Ok(ExportSummary {
             has_lines: written.count > 0,
@@ -89,7 +93,7 @@ pub(crate) fn run_baseline(arguments: &BaselineArguments) -> io::Result<ExitCode
         if arguments.api_versions {
             reader = reader.api_versions();
         }
-        let reader = reader.on_progress(progress_handler(true));
+        let reader = reader.on_progress(progress_handler());
         let baseline = reader.allow_incomplete().baseline()?;
         write!(Output, "{baseline}")?;
         Ok(ExportSummary {
@@ -99,13 +103,11 @@ pub(crate) fn run_baseline(arguments: &BaselineArguments) -> io::Result<ExitCode
     })
 }
 
-/// A function that draws a progress bar if it `shows_bar`, and stops a live capture after Ctrl+C.
-fn progress_handler(shows_bar: bool) -> impl FnMut(ReaderProgress) -> ControlFlow<()> {
-    let mut bar = DelayedBar::new("Ctrl+C stops");
+/// A function that draws a progress bar, and stops a live capture after Ctrl+C.
+fn progress_handler() -> impl FnMut(ReaderProgress) -> ControlFlow<()> {
+    let mut bar = BarFeed::new("Ctrl+C stops");
     move |progress| {
-        if shows_bar {
-            bar.update((progress.position, progress.size));
-        }
+        bar.update((progress.position, progress.size));
         if pipe::should_stop(progress.is_waiting) {
             return ControlFlow::Break(());
         }
@@ -125,17 +127,7 @@ pub(crate) fn run(
     if is_live(input) {
         pipe::catch_interrupts()?;
     }
-    let mut bar = None;
-    let mut reader =
-        reader_of(&input.files, &input.times, &input.auxiliary)?.on_name_search(move |event| match event {
-            // The bar must be gone before the next line is printed.
-            NameSearchEvent::Progress(progress) if Some(progress.position) == progress.size => bar = None,
-            NameSearchEvent::Progress(progress) => {
-                let bar = bar.get_or_insert_with(|| DelayedBar::new(""));
-                bar.update((progress.position, progress.size));
-            }
-            NameSearchEvent::Warning(text) => print_message(text),
-        });
+    let mut reader = reader_of(&input.files, &input.times, &input.auxiliary)?;
     for &port in &input.port {
         reader = reader.port(port);
     }

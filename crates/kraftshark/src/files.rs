@@ -3,11 +3,12 @@
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
-use kraft_capture::Reader;
+use kraft_capture::{NameSearchEvent, Reader};
 
 use crate::arguments::{AuxiliaryFiles, TimeOptions};
-use crate::messages::open;
+use crate::messages::{open, print_message};
 use crate::pipe::Pipe;
+use crate::progress_bar::BarFeed;
 
 /// Returns a reader for files, named pipes, and `-` for standard input, with their selected time and their key logs.
 ///
@@ -21,7 +22,13 @@ pub(crate) fn reader_of<'a>(
     check_files(files)?;
     #[cfg(unix)]
     allow_open_files(files.len());
-    let mut reader = Reader::new();
+    let mut bar = BarFeed::new("");
+    let mut reader = Reader::new().on_name_search(move |event| match event {
+        // The main pass takes the bar over.
+        NameSearchEvent::Progress(progress) if Some(progress.position) == progress.size => {}
+        NameSearchEvent::Progress(progress) => bar.update((progress.position, progress.size)),
+        NameSearchEvent::Warning(text) => print_message(text),
+    });
     if let Some(time) = times.since {
         reader = reader.since(time);
     }

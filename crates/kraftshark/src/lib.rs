@@ -21,6 +21,7 @@ mod paste;
 mod pipe;
 mod private_file;
 mod progress;
+mod progress_bar;
 mod records;
 mod report;
 mod typos;

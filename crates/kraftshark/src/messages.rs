@@ -5,10 +5,13 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
+use crate::progress_bar;
+
 /// Writes a line to standard error. A failure is ignored: the work goes on, and the exit status is still right.
 pub(crate) fn print_message(text: impl Display) {
     // A terminal would interpret the control characters in a file name.
     let line = text.to_string().replace(char::is_control, "\u{fffd}");
+    progress_bar::clear();
     let _ = writeln!(io::stderr(), "kraftshark: {line}");
 }
 

@@ -1,18 +1,17 @@
 //! Reads the frames, and meanwhile shows a progress bar or, with `--follow`, the problems as they begin and end.
 
 use std::io::{self, ErrorKind, Write};
-use std::time::{Duration, Instant};
 
-use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use kraft_capture::{IncrementalReader, ReadStep};
 use kraft_protocol::util::Timestamp;
 use kraft_report::Style;
 
 use crate::arguments::ReportArguments;
 use crate::pipe::should_stop;
+use crate::progress_bar::{self, BarFeed};
 
-/// The progress bar appears after this time, so that small files never show one.
-const PROGRESS_BAR_DELAY: Duration = Duration::from_millis(300);
+/// The text after the position in a pipe.
+const HINT: &str = "Ctrl+C prints the report";
 /// The capture time between two checks for problem updates, in nanoseconds.
 const UPDATE_INTERVAL_NANOS: u64 = 1_000_000_000;
 /// The credit that each frame adds to the token bucket, in units of the [cost](IncrementalReader::update_cost) of a
@@ -86,60 +85,10 @@ pub(crate) fn read_all(reader: &mut IncrementalReader, arguments: &ReportArgumen
 
 /// Reads the rest of the input.
 fn read_with_progress_bar(reader: &mut IncrementalReader) {
-    let mut bar = DelayedBar::new("Ctrl+C prints the report");
+    let mut bar = BarFeed::new(HINT);
     while next_step(reader).is_some() {
         bar.update(reader.progress());
     }
-}
-
-/// A progress bar that appears if reading takes long. It is drawn on standard error, and only if that is a terminal.
-pub(crate) struct DelayedBar {
-    started_at: Instant,
-    /// The text after the position in a pipe.
-    hint: &'static str,
-    last_position: u64,
-    updates: u64,
-    bar: Option<ProgressBar>,
-}
-
-impl DelayedBar {
-    /// Starts the delay. `hint` says how to end the reading of a pipe.
-    pub(crate) fn new(hint: &'static str) -> DelayedBar {
-        DelayedBar {
-            started_at: Instant::now(),
-            hint,
-            last_position: 0,
-            updates: 0,
-            bar: None,
-        }
-    }
-
-    /// Shows the number of bytes that were read, and the total if it is known.
-    pub(crate) fn update(&mut self, (position, size): (u64, Option<u64>)) {
-        /// The bar is also updated after this many calls. The position only changes once per read buffer, and the
-        /// frames of one buffer may take long during a search for TLS keys.
-        const UPDATES_PER_TICK: u64 = 64;
-
-        self.updates += 1;
-        let is_due = position != self.last_position || self.updates.is_multiple_of(UPDATES_PER_TICK);
-        if is_due && self.started_at.elapsed() > PROGRESS_BAR_DELAY {
-            let bar = self.bar.get_or_insert_with(|| progress_bar(size, self.hint));
-            bar.set_position(position);
-        }
-        self.last_position = position;
-    }
-}
-
-fn progress_bar(size: Option<u64>, hint: &'static str) -> ProgressBar {
-    let template = match size {
-        Some(_) => "Reading {wide_bar} {decimal_bytes} of {decimal_total_bytes}, {elapsed}",
-        None => "Reading: {decimal_bytes} so far. {msg}",
-    };
-    let style = ProgressStyle::with_template(template).expect("the template is valid");
-    let bar = size.map_or_else(ProgressBar::no_length, ProgressBar::new);
-    bar.with_style(style)
-        .with_message(hint)
-        .with_finish(ProgressFinish::AndClear)
 }
 
 /// Reads the input, and prints the problem updates after each second of capture time and when a pipe has no data.
@@ -147,8 +96,10 @@ fn follow(reader: &mut IncrementalReader, style: Style, out: &mut impl Write) ->
     let mut schedule = CheckSchedule::new();
     let mut has_unchecked_frames = false;
     let mut has_printed = false;
+    let mut bar = BarFeed::new(HINT);
 
     while let Some(step) = next_step(reader) {
+        bar.update(reader.progress());
         let is_due = match step {
             ReadStep::Frame(time) => schedule.is_due_after(time, reader.update_cost()),
             _ => has_unchecked_frames,
@@ -162,11 +113,13 @@ fn follow(reader: &mut IncrementalReader, style: Style, out: &mut impl Write) ->
 
         has_unchecked_frames = false;
         for update in reader.problem_updates() {
+            progress_bar::clear();
             update.write_text(style, out)?;
             has_printed = true;
         }
     }
 
+    progress_bar::clear();
     for update in reader.problem_updates() {
         update.write_text(style, out)?;
         has_printed = true;

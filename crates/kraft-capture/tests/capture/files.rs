@@ -180,7 +180,20 @@ fn a_file_that_is_not_a_capture_is_an_error_that_names_it() {
         error(report_from(&[0x28, 0xb5, 0x2f, 0xfd, 0][..]))
             .contains("compressed with zstd, and is truncated or corrupt")
     );
-    assert!(error(report_from(&[0x04, 0x22, 0x4d, 0x18, 0][..])).contains("lz4cat"));
+    let tar = [&[0; 257][..], b"ustar", &[0; 250]].concat();
+    for (start, advice) in [
+        (&b"\x04\x22\x4d\x18\0"[..], "lz4cat FILE"),
+        (b"BZh91AY&SY", "bzip2. Use: bzcat FILE"),
+        (b"\xfd7zXZ\0\0", "xz. Use: xzcat FILE"),
+        (b"PK\x03\x04\x14\0", "unzip FILE"),
+        (b"7z\xbc\xaf\x27\x1c", "7z x FILE"),
+        (&tar, "tar xf FILE"),
+        (&gzip(&tar), "tar xf FILE"),
+        (b"\xff\xfe\xd4\0\xc3\0", "PowerShell"),
+    ] {
+        let error = error(report_from(start));
+        assert!(error.contains(advice), "{error}");
+    }
     assert!(
         error(Reader::new().file(in_repository(HEALTHY)).file("Cargo.toml").report())
             .starts_with("Cargo.toml cannot be read: it is not a capture")

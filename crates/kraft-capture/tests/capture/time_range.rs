@@ -1,14 +1,17 @@
 //! Tests `Reader::since` and `Reader::until`.
 
+use std::cell::Cell;
 use std::io::{self, ErrorKind, Read, Write};
+use std::rc::Rc;
 use std::time::Duration;
 
-use kraft_capture::{ExtractTarget, Reader, TimeBound, report_from};
+use kraft_capture::{ExtractTarget, NameSearchEvent, Reader, TimeBound, report_from};
 use kraft_protocol::util::Timestamp;
 use kraft_testing::accidents::substance;
 use kraft_testing::capture_writer::End;
 use kraft_testing::corpus::bundled;
 use kraft_testing::frames::{Frame, frames, pcap};
+use kraft_testing::recordings::read_capture;
 use kraft_testing::sessions::{Export, Session, TOPIC_ID, batch_of};
 use tempfile::NamedTempFile;
 
@@ -195,4 +198,73 @@ fn damage_after_the_range_does_not_count() {
         report.expect("it is a capture").not_read.is_empty()
     };
     assert_eq!([is_complete("5s"), is_complete("1h")], [true, false]);
+}
+
+#[test]
+fn a_time_of_day_far_outside_of_a_file_is_an_error_unless_it_has_an_offset() {
+    let capture = slow_session();
+    let file = saved(&capture);
+    let start = report_from(&capture[..]).expect("it is valid").capture.start;
+    let at = |minutes: i64, offset: &str| {
+        let time = Timestamp(start.expect("it has frames").0 + minutes * 60_000_000_000).date_time();
+        bound(&format!("{:02}:{:02}{offset}", time.hour(), time.minute()))
+    };
+    let reader = || Reader::new().file(file.path());
+    for result in [
+        reader().since(at(-60, "")).report(),
+        reader().until(at(17, "")).report(),
+    ] {
+        let error = result.expect_err("it may be a local time").to_string();
+        assert!(
+            error.contains("outside of the capture") && error.contains("UTC"),
+            "{error}"
+        );
+    }
+    for near in [
+        reader().since(at(-14, "")).until(at(15, "")),
+        reader().since(at(-60, "Z")).until(at(300, "+0000")),
+    ] {
+        assert_eq!(near.report().expect("it is valid").capture.messages, 8);
+    }
+}
+
+#[test]
+fn the_search_for_the_end_reports_its_progress() {
+    let file = saved(&slow_session());
+    let events = Rc::new(Cell::new(0));
+    let counter = Rc::clone(&events);
+    let reader = Reader::new().file(file.path()).since(bound("-5s"));
+    let reader = reader.on_name_search(move |event| {
+        assert!(matches!(event, NameSearchEvent::Progress(_)));
+        counter.set(counter.get() + 1);
+    });
+    reader.start().expect("it is valid");
+    assert_eq!(events.get(), 2);
+}
+
+/// The rest of a live capture, which must not be needed.
+struct Unreachable;
+
+impl Read for Unreachable {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        panic!("the reader waits for more packets");
+    }
+}
+
+#[test]
+fn a_live_capture_ends_although_a_response_was_dropped() {
+    let capture = read_capture("tests/captures/dropped-response.pcap.gz");
+    let reader = || {
+        let live = Reader::new().stream("", capture.chain(Unreachable));
+        live.until(bound("32s")).allow_incomplete()
+    };
+    let records = Vec::from_iter(reader().records().expect("it is valid"));
+    let dropped = records
+        .iter()
+        .find(|record| record.key.as_bytes() == Some(b"order-1-0."));
+    assert_eq!(
+        dropped.map(|record| record.status),
+        Some(kraft_export::RecordStatus::Unacknowledged)
+    );
+    assert!(reader().messages().expect("it is valid").count() > records.len() / 10);
 }

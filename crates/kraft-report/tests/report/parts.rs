@@ -29,6 +29,18 @@ fn only_a_whole_report_of_this_format_is_read_back() {
 }
 
 #[test]
+fn a_report_is_read_back_as_powershell_saves_it() {
+    let report = report("problem-duplicate-id.pcap");
+    let json = serde_json::to_string_pretty(&report).expect("a report should serialize");
+    let expected = Report::from_json(json.as_bytes()).expect("it is a report");
+    let marked = format!("\u{feff}{}", json.replace('\n', "\r\n"));
+    let utf16 = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
+    for saved in [marked.as_bytes(), &utf16] {
+        assert!(Report::from_json(saved).expect("it is a report") == expected);
+    }
+}
+
+#[test]
 fn the_parts_of_a_report_compare_with_plain_values() {
     let report = report("problem-duplicate-id.pcap");
     let problem = &report.problems[0];

@@ -109,9 +109,12 @@ impl NameTable {
     /// A topic, a group or an id belongs to the cluster whose message was dissected last: equal bytes in two clusters
     /// are two names.
     pub fn intern(&self, kind: NameKind, bytes: &[u8]) -> Name {
-        let keep_whole = matches!(kind, NameKind::Client | NameKind::ServerMessage);
-        let bytes = if keep_whole { bytes } else { truncate_name(bytes) };
-        let number = self.interners.borrow_mut()[kind as usize].intern(bytes);
+        let add = |bytes: &[u8]| self.interners.borrow_mut()[kind as usize].intern(bytes);
+        let number = match kind {
+            NameKind::Client => add(bytes),
+            NameKind::ServerMessage => add(&super::text::without_filler(bytes)),
+            _ => add(truncate_name(bytes)),
+        };
         let name = Name::new(kind, number);
         if !matches!(kind, NameKind::Topic | NameKind::Group | NameKind::Id) {
             return name;
@@ -231,6 +234,11 @@ impl NameTable {
     /// Returns the name of a topic id and the first PDU that contained both, or `None` if no PDU has named the id.
     pub fn topic_name(&self, id: [u8; 16]) -> Option<(Name, PduId)> {
         self.topics.get(&u128::from_be_bytes(id)).copied()
+    }
+
+    /// Each topic id that a message has named, with that name.
+    pub fn named_topics(&self) -> impl Iterator<Item = ([u8; 16], Name)> {
+        self.topics.iter().map(|(id, (name, _))| (id.to_be_bytes(), *name))
     }
 
     /// The name that a message, or else the user, has given to a topic id.

@@ -26,6 +26,8 @@ impl TopicList {
     }
 
     fn add_text(&mut self, text: &str) -> io::Result<()> {
+        // Files that were joined keep their byte order marks.
+        let text = text.replace('\u{feff}', " ");
         let words = Vec::from_iter(text.split_whitespace());
         let mut has_ids = false;
         for window in words.windows(4) {

@@ -1,5 +1,7 @@
 //! The public entry points for reading capture files.
 
+mod searches;
+
 use std::io::{self, BufWriter, Read, Write};
 use std::ops::ControlFlow;
 use std::panic::resume_unwind;
@@ -7,38 +9,33 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
-use kraft_analysis::{Analysis, AnalysisOptions, AnalysisScope, Dissection, Pdu};
+use kraft_analysis::{AnalysisOptions, AnalysisScope};
 use kraft_diagnosis::AnalysisDepth;
 use kraft_diagnosis::checks::Verification;
 use kraft_export::{
     Baseline, BaselineBuilder, BaselineOptions, MessageExport, PlainType, RecordDirection, RecordExport, RecordFilter,
-    RecordOptions, TransactionLog, find_api,
+    RecordOptions, find_api,
 };
-use kraft_protocol::bytes::Tape;
-use kraft_protocol::redact::Pseudonyms;
+use kraft_protocol::redact::MessageCleaner;
 use kraft_protocol::util::TimeDelta;
-use kraft_report::{
-    FrameLocator, NameMasker, Narrowing, ProblemTracker, ProblemUpdate, Report, Scope, TappedPdu, UnfilteredTap,
-    describe_first_unnamed_topic,
-};
+use kraft_report::{NameMasker, Narrowing, Report, UnfilteredTap};
 use kraft_state::RecordOutcome;
 
 use super::dissect::PduObserver;
 use super::exports::WrittenMessages;
-use super::extract::{self, Extract, ExtractPlanner, ExtractTarget, NameCollector};
-use super::merge::{CaptureSource, MergedCaptures};
+use super::extract::{self, Extract, ExtractPlanner, ExtractTarget, NameCollector, PinnedInputs};
+use super::incremental::IncrementalReader;
+use super::merge::MergedCaptures;
 use super::messages::{MessageQueue, Messages};
-use super::name_lookahead::NameLookahead;
-use super::name_search::{NameSearchEvent, NoObserver, read_until_named};
-use super::origins::FrameOrigins;
-use super::outcome_search::OutcomeSearch;
-use super::pipeline::{Pipeline, ProgressHandler, ReadStep, ReaderProgress, require_complete};
+use super::pipeline::{Pipeline, ProgressHandler, ReadStep, require_complete};
 use super::processor::FrameProcessor;
+use super::progress::ReaderProgress;
 use super::records::{RecordObserver, RecordReader, Records};
+use super::search_progress::{NameSearchEvent, SearchProgress};
+use super::source::{CaptureSource, SourceFile, files_of, sources_of};
 use super::time_bound::TimeBound;
 use super::time_selection::TimeBounds;
 use super::tls::secrets::TlsSecrets;
-use super::transaction_search::TransactionSearch;
 
 /// Analyzes a capture file: pcap or pcapng, optionally compressed with gzip or zstd.
 ///
@@ -111,7 +108,7 @@ pub struct Reader<'a> {
     skips_charts: bool,
     keeps_departed: bool,
     on_progress: Option<Box<ProgressHandler<'a>>>,
-    on_name_search: Option<Box<dyn FnMut(NameSearchEvent)>>,
+    search_progress: SearchProgress,
 }
 
 impl<'a> Reader<'a> {
@@ -123,7 +120,8 @@ impl<'a> Reader<'a> {
     /// Adds a file. Several captures are merged by packet time, and frames are numbered in that order, as by
     /// `mergecap`. A report also has the [file and its own number](kraft_report::FileFrame) for each frame.
     pub fn file(mut self, path: impl AsRef<Path>) -> Self {
-        self.sources.push(CaptureSource::Path(path.as_ref().to_owned()));
+        self.sources
+            .push(CaptureSource::File(SourceFile::new(path.as_ref().to_owned())));
         self
     }
 
@@ -343,52 +341,12 @@ impl<'a> Reader<'a> {
     /// Sets a function that learns about the search for topic names. New clients send only topic ids, so at an id
     /// without a name, [`records`](Reader::records), [`messages`](Reader::messages) and
     /// [`write_messages`](Reader::write_messages) read ahead in their files until they find it.
+    ///
+    /// The function also gets the progress of the other searches: for a [time](Reader::since), for TLS secrets, and for the
+    /// outcomes of transactions and records.
     pub fn on_name_search(mut self, handler: impl FnMut(NameSearchEvent) + 'static) -> Self {
-        self.on_name_search = Some(Box::new(handler));
+        self.search_progress = SearchProgress::new(handler);
         self
-    }
-
-    /// Returns a reader that decodes the whole captures without a diagnosis. Fails if one of them can be read only once.
-    fn another_pass(&self) -> io::Result<Reader<'static>> {
-        let sources = self.sources.iter().map(CaptureSource::again);
-        let mut reader = Reader {
-            sources: sources.collect::<io::Result<_>>()?,
-            // A key log in a pipe can be read only once.
-            key_logs: self.key_logs.iter().filter(|path| path.is_file()).cloned().collect(),
-            ..Reader::default()
-        };
-        reader.options.scope = AnalysisScope::EXPORT;
-        reader.options.ports = self.options.ports.clone();
-        reader.options.topic_names = self.options.topic_names.clone();
-        Ok(reader)
-    }
-
-    /// Prepares the search for the final outcomes of records. Returns `None` if a capture or a key log can be read only once.
-    fn outcome_search(&self) -> Option<OutcomeSearch> {
-        let Reader {
-            sources,
-            key_logs,
-            mut options,
-            ..
-        } = self.another_pass().ok()?;
-        if key_logs.len() < self.key_logs.len() {
-            return None;
-        }
-        let as_path = |source| match source {
-            CaptureSource::Path(path) => Some(path),
-            CaptureSource::Stream(..) => None,
-        };
-        let paths = sources.into_iter().map(as_path).collect::<Option<Vec<_>>>()?;
-        options.scope = AnalysisScope::OUTCOMES;
-        Some(OutcomeSearch::new(Box::new(move || {
-            let reader = Reader {
-                sources: paths.into_iter().map(CaptureSource::Path).collect(),
-                key_logs,
-                options,
-                ..Reader::default()
-            };
-            reader.observe(NoObserver)
-        })))
     }
 
     fn load_topic_lists(&mut self) -> io::Result<()> {
@@ -396,27 +354,6 @@ impl<'a> Reader<'a> {
             self.options.topic_names.add_file(&path)?;
         }
         Ok(())
-    }
-
-    /// Prepares the search for topic names in the same captures.
-    fn name_lookahead(&mut self) -> NameLookahead {
-        let mut notify = self.on_name_search.take().unwrap_or_else(|| Box::new(drop));
-        let Ok(reader) = self.another_pass() else {
-            if !self.record_filter.topics.has_names() {
-                return NameLookahead::default();
-            }
-            let warn = move |id, frame| notify(NameSearchEvent::Warning(describe_first_unnamed_topic(id, frame)));
-            return NameLookahead::warning(Box::new(warn));
-        };
-        let mut reader = Some(reader);
-        let mut pipeline = None;
-        NameLookahead::searching(Box::new(move |id| {
-            // Most exports never search, so the files are only opened now.
-            if let Some(reader) = reader.take() {
-                pipeline = reader.observe(NoObserver).ok();
-            }
-            Some(read_until_named(pipeline.as_mut()?, id, &mut notify))
-        }))
     }
 
     fn take_progress_handler(&mut self) -> Box<ProgressHandler<'a>> {
@@ -535,17 +472,21 @@ impl<'a> Reader<'a> {
     /// Fails in the same cases as [`report`], if a capture is a stream or changes meanwhile, if the target matches nothing, if
     /// payloads are kept and a problem needs more than its own connections, and if `out` or the temporary file cannot be written.
     pub fn extract(mut self, target: &ExtractTarget, mut out: impl Write) -> io::Result<Extract> {
-        let sources = self.another_pass()?.sources;
+        let inputs = PinnedInputs::new(files_of(&self.sources)?)?;
+        self.sources = sources_of(&inputs.files);
+        self.times.fix(&self.sources, self.search_progress.clone())?;
         let mut on_progress = self.take_progress_handler();
-        let pseudonyms = if self.keeps_payloads {
+        let cleaner = if self.keeps_payloads {
             None
         } else {
-            Some(self.another_pass()?.collect_names(self.keeps_names, &mut on_progress)?)
+            let mut reader = self.another_pass()?.into_reader();
+            reader.search_progress = self.search_progress.clone();
+            Some(reader.collect_names(self.keeps_names, &mut on_progress)?)
         };
         self.load_topic_lists()?;
         let options = self.options.clone();
-        let pipeline = self.observe(ExtractPlanner::new(target, pseudonyms)?)?;
-        extract::run(pipeline, &sources, &options, target, &mut on_progress, &mut out)
+        let pipeline = self.observe(ExtractPlanner::new(target, cleaner)?)?;
+        extract::run(pipeline, &inputs, &options, target, &mut on_progress, &mut out)
     }
 
     /// Like [`extract`](Reader::extract). Also returns the report of the new file, which another thread makes meanwhile.
@@ -574,16 +515,13 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Returns pseudonyms that know the authenticated users, and the names that stay.
-    fn collect_names(mut self, keeps_names: bool, on_progress: &mut ProgressHandler) -> io::Result<Pseudonyms> {
-        let mut pseudonyms = Pseudonyms::default();
-        if keeps_names {
-            pseudonyms.keep_names();
-        }
+    /// Reads the captures to prepare the cleaner of an extract.
+    fn collect_names(mut self, keeps_names: bool, on_progress: &mut ProgressHandler) -> io::Result<MessageCleaner> {
         self.options.scope.depth = AnalysisDepth::State;
-        let mut pipeline = self.observe(NameCollector(pseudonyms))?;
+        let mut pipeline = self.observe(NameCollector::new(keeps_names))?;
         extract::require_unbroken(pipeline.run(|progress, _| on_progress(progress.as_pass(0))))?;
-        Ok(pipeline.processor.sink.observer.0)
+        let sink = pipeline.processor.sink;
+        Ok(sink.observer.finish(sink.analysis.state()))
     }
 
     /// Iterates over the records in all captures.
@@ -601,8 +539,7 @@ impl<'a> Reader<'a> {
     /// Fails in the same cases as [`report`].
     pub fn start_records(mut self) -> io::Result<RecordReader<'a>> {
         self.options.scope = AnalysisScope::EXPORT;
-        let again = self.another_pass().ok();
-        self.record_options.is_live = again.is_none();
+        self.record_options.is_live = files_of(&self.sources).is_err();
         let outcomes = self.outcome_search();
         if outcomes.is_none() && !self.record_filter.outcomes.is_empty() {
             let message = "The outcome of a record is only known at a later packet, so selecting it needs files that can be read \
@@ -612,7 +549,7 @@ impl<'a> Reader<'a> {
         let observer = RecordObserver {
             outcomes,
             export: RecordExport::new(self.record_filter.clone(), &self.record_options)?,
-            transactions: TransactionSearch::new(Box::new(|| again?.observe(TransactionLog::default()).ok())),
+            transactions: self.transaction_search(),
         };
         self.observe(observer).map(RecordReader::new)
     }
@@ -628,22 +565,9 @@ impl<'a> Reader<'a> {
         if self.skips_charts {
             tap.skip_charts();
         }
-        let mut mask = self.mask.take();
+        let mask = self.mask.take();
         let names = Vec::from_iter(self.sources.iter().map(CaptureSource::name));
-        let mut pipeline = self.observe(tap)?;
-        if names.len() > 1 {
-            if let Some(mask) = &mut mask {
-                for name in &names {
-                    mask.add_file(name);
-                }
-            }
-            pipeline.origins = Some(FrameOrigins::new(names));
-        }
-        Ok(IncrementalReader {
-            mask,
-            pipeline,
-            tracker: ProblemTracker::default(),
-        })
+        Ok(IncrementalReader::new(self.observe(tap)?, names, mask))
     }
 
     /// Starts reading frame by frame, and passes each PDU to `observer`.
@@ -653,9 +577,10 @@ impl<'a> Reader<'a> {
     #[doc(hidden)]
     pub fn observe<O: PduObserver>(mut self, observer: O) -> io::Result<Pipeline<'a, O>> {
         let mut secrets = TlsSecrets::default();
+        secrets.scan_progress = self.search_progress.clone();
         for source in &self.sources {
             match source {
-                CaptureSource::Path(path) if source.size().is_some() => secrets.add_capture(path.clone()),
+                CaptureSource::File(file) if file.size().is_some() => secrets.add_capture(file.clone()),
                 _ => secrets.is_live = true,
             }
         }
@@ -663,91 +588,10 @@ impl<'a> Reader<'a> {
             secrets.add_key_log(path)?;
         }
         self.load_topic_lists()?;
-        self.times.fix(&self.sources)?;
+        self.times.fix(&self.sources, self.search_progress.clone())?;
         let name_lookahead = self.name_lookahead();
         let mut processor = FrameProcessor::new(self.options, secrets, observer);
         processor.sink.name_lookahead = name_lookahead;
         Ok(Pipeline::new(MergedCaptures::new(self.sources)?, processor, self.times))
-    }
-}
-
-/// Reads captures one frame at a time. Created by [`Reader::start`].
-pub struct IncrementalReader<'a> {
-    pipeline: Pipeline<'a, UnfilteredTap>,
-    tracker: ProblemTracker,
-    mask: Option<NameMasker>,
-}
-
-impl IncrementalReader<'_> {
-    /// Reads the next frame.
-    pub fn step(&mut self) -> ReadStep {
-        self.pipeline.step()
-    }
-
-    /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
-    pub fn progress(&self) -> (u64, Option<u64>) {
-        self.pipeline.progress()
-    }
-
-    /// The incidents that have opened or closed since the last call. This takes about as long as a report.
-    pub fn problem_updates(&mut self) -> Vec<ProblemUpdate> {
-        let mut updates = self.tracker.updates(&self.pipeline.processor.sink.analysis);
-        for update in &mut updates {
-            if let Some(origins) = &self.pipeline.origins {
-                FrameLocator(&|frame| origins.find(frame)).add_to_entry(&mut update.problem);
-            }
-            if let Some(mask) = &mut self.mask {
-                mask.mask_entry(&mut update.problem);
-            }
-        }
-        updates
-    }
-
-    /// An estimate of the work in [`problem_updates`](IncrementalReader::problem_updates) that does not depend on the machine.
-    /// The unit is the work for one client.
-    pub fn update_cost(&self) -> u64 {
-        self.tracker.cost(self.pipeline.processor.sink.analysis.state())
-    }
-
-    /// Stops reading, and returns the report for the frames that were read.
-    pub fn report(mut self) -> Report {
-        self.pipeline.processor.finish();
-        self.report_on(&Scope::default())
-    }
-
-    /// Like [`report`](IncrementalReader::report), but only with the entries, rows and events of some clients, groups or
-    /// topics. It can be called again with other names.
-    ///
-    /// # Errors
-    /// [`io::ErrorKind::InvalidInput`] if a name matches nothing, if the lists have nothing in common, or if no packet is in
-    /// the selected time.
-    pub fn narrowed_report(&mut self, narrowing: &Narrowing) -> io::Result<Report> {
-        self.pipeline.processor.finish();
-        self.pipeline.times.require_packets()?;
-        let scope = Scope::new(narrowing, self.pipeline.processor.sink.analysis.state())?;
-        Ok(self.report_on(&scope))
-    }
-
-    fn report_on(&mut self, scope: &Scope) -> Report {
-        let mut report = self.pipeline.report(|tap, analysis| tap.report_on(scope, analysis));
-        if let Some(origins) = &self.pipeline.origins {
-            FrameLocator(&|frame| origins.find(frame)).add_to_report(&mut report);
-        }
-        if let Some(mask) = &mut self.mask {
-            mask.mask_report(&mut report);
-        }
-        report
-    }
-}
-
-impl PduObserver for UnfilteredTap {
-    fn evicts_departed(&self) -> bool {
-        !self.keeps_departed
-    }
-
-    fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        if let Some(tapped) = TappedPdu::new(dissection, pdu, tape, analysis.state()) {
-            self.add_pdu(&tapped, analysis);
-        }
     }
 }
