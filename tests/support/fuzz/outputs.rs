@@ -1,7 +1,10 @@
 //! Fuzzes what is made of a capture file: the updates of `--follow`, each form of the report, the mask, and the exports.
 //! It reads each input several times, so it is slower than [`capture`](super::capture).
 
-use kraft_capture::{ExtractTarget, ReadStep, Reader};
+use kraft_analysis::{Analysis, Dissection, Pdu};
+use kraft_capture::{ExtractTarget, PduObserver, ReadStep, Reader};
+use kraft_export::Message;
+use kraft_protocol::bytes::Tape;
 use kraft_report::{Narrowing, Report, Style, UnfilteredTap};
 
 use super::mutator::CANARY;
@@ -66,13 +69,26 @@ fn check_eviction(reader: Reader, report: Report) {
     assert_eq!(other, expected);
 }
 
+/// Counts the PDUs on all connections, whether they are copies or not.
+struct PduCount(u64);
+
+impl PduObserver for PduCount {
+    fn on_pdu(&mut self, _: &Dissection, pdu: &Pdu, _: &Tape, _: &Analysis) {
+        self.0 += u64::from(!pdu.is_stray);
+    }
+}
+
 /// Compares the exported messages with the report of the same capture.
 pub fn check_messages<'a>(reader: impl Fn() -> Reader<'a>, report: &Report) {
     const ALL_APIS: &[&str] = &[];
 
     // The export has both legs of a proxy, and the report counts each message once.
     let messages = reader().messages().expect(IS_CAPTURE);
-    assert!(messages.filter(|message| !message.is_forwarded()).count() as u64 <= report.capture.messages);
+    let (forwarded, originals): (Vec<_>, Vec<_>) = messages.partition(Message::is_forwarded);
+    assert!(originals.len() as u64 <= report.capture.messages);
+    let mut pipeline = reader().observe(PduCount(0)).expect(IS_CAPTURE);
+    while pipeline.step() != ReadStep::End {}
+    assert!((originals.len() + forwarded.len()) as u64 <= pipeline.processor.sink.observer.0);
     let mut lines = Vec::new();
     reader().write_messages(ALL_APIS, &mut lines).expect(IS_CAPTURE);
     for line in lines.split_inclusive(|byte| *byte == b'\n') {
