@@ -54,12 +54,9 @@ pub fn incidents<'a>(judged: &'a JudgedCapture, state: &State) -> Vec<Incident<'
         let is_foldable = main.status <= Status::Warning;
         let rank = is_foldable.then(|| (order(main), !holds_up_node(main, state)));
         // Records may come to harm through a fault that is itself only a warning.
-        let status = if main.is_remainder() && main.is_consequence() {
-            Status::Warning
-        } else {
-            main.status
-        };
-        (status.section(), rank, main.headline.occurrences.first.frame)
+        let is_harm = main.is_remainder() && main.is_consequence();
+        let status = if is_harm { Status::Warning } else { main.status };
+        (status.section(), is_harm, rank, main.headline.occurrences.first.frame)
     });
 
     let mut incidents = fold(pieces, state);

@@ -65,7 +65,6 @@ fn a_milder_fault_that_keeps_records_invisible_is_in_their_entry() {
     }
 
     let report = shop.report();
-    println!("{report}");
     let entry = only_alarm(&report);
     assert_eq!(&*entry.rule, "records_not_visible", "{report}");
     let related = Vec::from_iter(entry.related.iter().map(|it| (&*it.rule, it.culprit)));
