@@ -74,7 +74,13 @@ fn the_extract_of_a_client_has_all_its_records_with_their_times_and_topics() {
     let records_of = |reader: Reader| {
         let records = reader.records().expect("it is a capture");
         let own = records.filter(|record| record.client_id.as_deref() == Some("billing-java"));
-        Vec::from_iter(own.map(|record| (record.topic, record.offset, record.timestamp)))
+        // An extract sorts the partitions of a message.
+        let mut own = Vec::from_iter(own);
+        own.sort_by_key(|record| (record.time, record.topic.clone(), record.partition));
+        Vec::from_iter(
+            own.into_iter()
+                .map(|record| (record.topic, record.offset, record.timestamp)),
+        )
     };
     let (extract, bytes, written) = extract_with(Reader::new().keep_names(), SHOP, &of_client("billing-java"));
     assert_eq!(clients(&written), BTreeSet::from(["billing-java".to_owned()]));

@@ -267,7 +267,7 @@ impl Pseudonyms {
             // A made-up number would pass for a limit or an offset.
             TextKind::Text if is_long_number => out.extend(std::iter::repeat_n(char::from(FILLER), word.len())),
             TextKind::Text | TextKind::Keyword => self.public_words.write(word, Vocabulary::Texts, out),
-            TextKind::Name | TextKind::Id => match private_word_before_number(text, range) {
+            TextKind::Name | TextKind::Id => match private_word_before_number(text, range, out) {
                 Some(previous) => self.words.write_number(previous, word, out),
                 None => self.words.write(word, Vocabulary::Names, out),
             },
@@ -323,13 +323,15 @@ fn name_at(text: &str, at: usize, is_wanted: impl Fn(&str) -> bool) -> Option<&s
 }
 
 /// The word that comes directly before a short number in a name, unless it stays. Such a number is a part of what is private.
-fn private_word_before_number(name: &str, number: Range<usize>) -> Option<&str> {
+/// `replaced` is the replacement of the name up to the number.
+fn private_word_before_number<'a>(name: &'a str, number: Range<usize>, replaced: &str) -> Option<&'a str> {
     if number.len() > MAX_DIGITS || !name[number.clone()].bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
     let before = name[..number.start].strip_suffix(['-', '_', '.'])?;
     let word = before.rsplit(|character| !is_in_word(character)).next()?;
-    Some(word).filter(|word| !Vocabulary::Names.has(word))
+    let is_kept = replaced.as_bytes()[..before.len()].ends_with(word.as_bytes());
+    Some(word).filter(|word| !is_kept && !Vocabulary::Names.has(word))
 }
 
 fn is_kafka_uuid(text: &str) -> bool {

@@ -118,12 +118,14 @@ impl WordTable {
     pub(super) fn write_number(&mut self, word: &str, number: &str, out: &mut String) {
         let prefix = format!("{}-", word.to_ascii_lowercase());
         let key = format!("{prefix}{number}");
+        let mut draws = 0;
         while !self.made_up.contains_key(&key) {
+            draws += 1;
             let digits = number
                 .chars()
                 .filter_map(|_| char::from_digit(self.random.within(0..=9), 10));
             let digits = String::from_iter(digits);
-            if self.used.insert(format!("{prefix}{digits}")) {
+            if (digits != number || draws > PICKY_DRAWS) && self.used.insert(format!("{prefix}{digits}")) {
                 self.made_up.insert(key.clone(), digits);
             }
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use kraft_protocol::redact::{CleanCopy, Pseudonyms};
+use kraft_protocol::redact::{CleanCopy, Pseudonyms, TextKind};
 use proptest::prelude::*;
 
 fn replace_address(address: IpAddr, pseudonyms: &mut Pseudonyms) -> IpAddr {
@@ -19,8 +19,10 @@ fn replace_address(address: IpAddr, pseudonyms: &mut Pseudonyms) -> IpAddr {
 
 /// Asserts that the characters below an `^` have changed as a whole, and that the others have not.
 #[track_caller]
-fn assert_changes(pseudonyms: &mut Pseudonyms, text: &str, marks: &str) {
-    let replaced = pseudonyms.replace(text);
+fn assert_changes(pseudonyms: &mut Pseudonyms, text: &str, kind: TextKind, marks: &str) {
+    let mut replaced = Vec::new();
+    pseudonyms.clean_text(&mut CleanCopy::new(text.as_bytes(), &mut replaced), kind);
+    let replaced = String::from_utf8(replaced).expect("it is text");
     let marks = format!("{marks:0$}", text.len());
     let mut at = 0;
     for run in marks.as_bytes().chunk_by(u8::eq) {
@@ -33,17 +35,22 @@ fn assert_changes(pseudonyms: &mut Pseudonyms, text: &str, marks: &str) {
 #[test]
 fn only_kafkas_words_short_numbers_and_amounts_stay() {
     for (text, marks) in [
-        ("consumer-acme-billing-1", "         ^^^^ ^^^^^^^"),
+        ("consumer-acme-billing-1", "         ^^^^ ^^^^^^^ ^"),
         ("kafka1.acme:9092", "       ^^^^"),
         ("broker-1001-fetcher-0", ""),
         ("__consumer_offsets", ""),
         ("admin123", "^^^^^^^^"),
         ("tenant-123456789012", "^^^^^^ ^^^^^^^^^^^^"),
         ("user 4111-1111-1111-1111", "     ^^^^^^^^^^^^^^^^^^^"),
+        ("retention.ms", "^^^^^^^^^ ^^"),
+    ] {
+        assert_changes(&mut Pseudonyms::default(), text, TextKind::Name, marks);
+    }
+    for (text, marks) in [
         ("The record is 2097152 bytes", ""),
         ("Invalid value 83920174 for retention.ms", "              ^^^^^^^^"),
     ] {
-        assert_changes(&mut Pseudonyms::default(), text, marks);
+        assert_changes(&mut Pseudonyms::default(), text, TextKind::Keyword, marks);
     }
 }
 
@@ -87,7 +94,12 @@ fn a_kept_name_only_stays_where_it_stands_whole() {
         for name in ["acme-shop", "my app", "10.0.0.5"] {
             pseudonyms.keep(name);
         }
-        assert_changes(&mut pseudonyms, text, marks);
+        let kind = if text.starts_with("Topic") {
+            TextKind::Text
+        } else {
+            TextKind::Id
+        };
+        assert_changes(&mut pseudonyms, text, kind, marks);
     }
 }
 

@@ -222,8 +222,8 @@ fn text_that_a_reader_knows_has_other_replacements_than_names() {
 }
 
 #[test]
-fn the_documentation_of_configs_is_overwritten_and_unchanged_names_are_listed() {
-    let (extract, bytes, _) = extract("tests/captures/documentation.pcap.gz", &ExtractTarget::All);
+fn the_documentation_of_configs_is_overwritten() {
+    let (_, bytes, _) = extract("tests/captures/documentation.pcap.gz", &ExtractTarget::All);
     let mut overwritten = 0;
     for body in bodies(&bytes, "DescribeConfigs") {
         for config in body["Results"][0]["Configs"].as_array().into_iter().flatten() {
@@ -233,14 +233,16 @@ fn the_documentation_of_configs_is_overwritten_and_unchanged_names_are_listed() 
         }
     }
     assert!(overwritten > 1000);
-    assert!(!extract.unchanged_names.is_empty() && !contains(&bytes, b"target.vote.results"));
-    assert!(
-        extract
-            .unchanged_names
-            .iter()
-            .all(|name| contains(&bytes, name.as_bytes()))
-    );
-    assert!(!extract.unchanged_names.contains("production-customer-audit"));
+    assert!(!contains(&bytes, b"target.vote.results"));
+}
+
+#[test]
+fn the_names_that_stay_are_listed() {
+    let mut pseudonyms = Pseudonyms::default();
+    for name in ["kafka-admin", "production-admin", "__consumer_offsets", "7"] {
+        clean(&mut pseudonyms, name, TextKind::Name);
+    }
+    assert_eq!(pseudonyms.unchanged_names(), BTreeSet::from(["kafka-admin".to_owned()]));
 }
 
 #[test]

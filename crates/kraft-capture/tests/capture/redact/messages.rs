@@ -33,7 +33,12 @@ fn lost_header_names(extracts: &BothExtracts) -> usize {
     let filler = |bytes: &[u8]| vec![b'*'; bytes.len()];
     let is_overwritten = |new: &Value, old: &Value| new.as_bytes().map(<[u8]>::to_vec) == old.as_bytes().map(filler);
     let original = |name: &str| extracts.name_map.get(name).map_or(name, String::as_str).to_owned();
-    let [redacted, copied] = [&extracts.redacted, &extracts.copied].map(|capture| records_in(capture));
+    let [redacted, copied] = [&extracts.redacted, &extracts.copied].map(|capture| {
+        // An extract sorts the partitions of a message.
+        let mut records = records_in(capture);
+        records.sort_by_key(|record| (record.time, record.topic.as_deref().map(original), record.partition));
+        records
+    });
     assert_eq!(redacted.len(), copied.len());
     assert!(copied.iter().any(|old| !is_overwritten(&old.payload, &old.payload)));
     for (new, old) in redacted.iter().zip(&copied) {
