@@ -505,16 +505,13 @@ fn thousands_of_requests_may_wait_at_a_proxy() {
 fn requests_that_a_limit_lets_count_twice_are_listed_as_not_read() {
     let beyond_limit = kraft_protocol::util::limits::PROXIED_REQUESTS as u16 + 100;
     let numbered: fn(u16) -> u32 = u32::from;
-    for (clients, correlation_id) in [(beyond_limit, numbered), (100, |_| 1)] {
+    let counts = [(beyond_limit, numbered), (100, |_| 1)].map(|(clients, correlation_id)| {
         let report = report_of_waiting_requests(clients, correlation_id);
-        let twice = report.capture.messages / 2 - u64::from(clients);
         let entry = report.not_read.iter().find(|entry| entry.text.contains("proxy"));
-        assert!(
-            (1..=entry
-                .unwrap_or_else(|| panic!("{clients} clients, {twice} twice: {report}"))
-                .count)
-                .contains(&twice),
-            "{twice}"
-        );
-    }
+        let twice = report.capture.messages / 2 - u64::from(clients);
+        (twice, entry.map_or(0, |entry| entry.count))
+    });
+    let [(twice, listed), identical] = counts;
+    assert!((1..=listed).contains(&twice), "{counts:?}");
+    assert_eq!(identical, (0, 0));
 }

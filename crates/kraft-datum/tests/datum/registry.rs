@@ -175,7 +175,7 @@ fn a_list_that_cannot_have_all_schemas_says_what_to_download_instead() {
         "each version in /subjects",
     );
 
-    let descriptor = json!([{"id": 5000, "schemaType": "PROTOBUF", "schema": "ChBzaG9w"}]);
+    let descriptor = json!([{"id": 5000, "schemaType": "PROTOBUF", "schema": "ChBzaG9wL29yZGVyLnByb3Rv"}]);
     assert_problem(missing(&[("a.json", descriptor)]), "format=ignore_extensions");
 }
 

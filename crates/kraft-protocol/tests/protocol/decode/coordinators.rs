@@ -59,6 +59,7 @@ fn records_in(path: &Path) -> Vec<DumpedRecord> {
         if let Some(status) = line.pointer_mut("/value/data/transactionStatus") {
             *status = status_number(status);
         }
+        hide_unknown_configs(&mut line);
         let bytes = |name: &str| HEXLOWER.decode(line[name].as_str()?.as_bytes()).ok();
         DumpedRecord {
             topic: line["topic"].as_str().expect("a record has a topic").to_owned(),
@@ -69,6 +70,28 @@ fn records_in(path: &Path) -> Vec<DumpedRecord> {
     };
     let text = fs::read_to_string(path).expect("the file should be readable");
     text.lines().map(parse).collect()
+}
+
+/// The generated records have topic configs with random names, whose text is hidden.
+fn hide_unknown_configs(json: &mut Value) {
+    if let Some(Value::Array(configs)) = json.get_mut("topicConfigs") {
+        let is_generated = |config: &&mut Value| config["key"].as_str().is_some_and(|key| !key.contains('.'));
+        for config in configs
+            .iter_mut()
+            .filter(is_generated)
+            .filter(|config| config["value"] != "")
+        {
+            config["value"] = Value::Null;
+        }
+    }
+    let children = match json {
+        Value::Object(members) => Vec::from_iter(members.values_mut()),
+        Value::Array(elements) => Vec::from_iter(elements),
+        _ => return,
+    };
+    for child in children {
+        hide_unknown_configs(child);
+    }
 }
 
 /// Kafka 4.4 prints the name of a transaction's status, where 4.2 prints its number.
