@@ -384,17 +384,22 @@ fn fields(out: &mut String) {
     }
 }
 
-/// Writes a section with the filter name, type and versions of each field of the messages.
+/// Writes a section with the filter name, type, versions and meaning of each field of the messages.
 fn section(title: &str, messages: &[(&str, &MessageSpec)], out: &mut String) {
-    let mut rows: Vec<(&FilterSpec, Vec<String>)> = Vec::new();
+    let mut rows: Vec<(&FilterSpec, &str, Vec<String>)> = Vec::new();
     for (direction, message) in messages {
-        for field in message.fields() {
+        for (ord, field) in (0..).zip(message.fields()) {
+            // An element has the meaning of its array.
+            let meaning = schema::description(message.field_id(ord));
             let Some(filter) = field.filter() else { continue };
             let place = format!("{direction}{}", versions(field.versions, message.versions));
-            match rows.iter_mut().find(|(known, _)| known.name == filter.name) {
-                Some((_, places)) if places.contains(&place) => {}
-                Some((_, places)) => places.push(place),
-                None => rows.push((filter, vec![place])),
+            match rows
+                .iter_mut()
+                .find(|(known, text, _)| known.name == filter.name && *text == meaning)
+            {
+                Some((.., places)) if places.contains(&place) => {}
+                Some((.., places)) => places.push(place),
+                None => rows.push((filter, meaning, vec![place])),
             }
         }
     }
@@ -403,14 +408,15 @@ fn section(title: &str, messages: &[(&str, &MessageSpec)], out: &mut String) {
         let _ = writeln!(out, "No fields of its own.");
         return;
     }
-    header_row(out, &["name", "type", "messages"]);
-    for (filter, places) in rows {
+    header_row(out, &["name", "type", "messages", "meaning"]);
+    for (filter, meaning, places) in rows {
         row(
             out,
             &[
                 &code(filter.name.to_str().expect("names are ASCII")),
                 &kind(filter),
                 &places.join(", "),
+                meaning,
             ],
         );
     }

@@ -18,9 +18,11 @@ pub fn files(read: impl Fn(&str) -> String) -> [(&'static str, String); 2] {
     let mut messages = definitions::parse(&read("framing.json"), "framing.json");
     messages.extend(definitions::parse(&read("messages.json"), "messages.json"));
     let generated = definitions::parse_generated(&read("generated.json"));
+    let descriptions = descriptions::Descriptions::parse(&read("descriptions.txt"));
+    let purposes = descriptions::purpose_rows(&read("purposes.txt"));
     emit::sort(&mut messages);
     [
-        ("tables.rs", emit::tables(&messages, generated)),
+        ("tables.rs", emit::tables(&messages, generated, descriptions, &purposes)),
         ("views.rs", views::views(&messages)),
     ]
 }

@@ -25,12 +25,17 @@ pub(super) fn versions_code(versions: VersionRange) -> String {
 
 /// The default value in a definition as an expression of type `FieldDefault`.
 pub(super) fn default_code(default: &str) -> String {
-    match (default, default.parse::<i16>()) {
-        ("" | "0" | "false", _) => "FieldDefault::Zero".to_owned(),
-        ("null", _) => "FieldDefault::Null".to_owned(),
-        (_, Ok(number)) => format!("FieldDefault::Int({number})"),
-        (_, Err(_)) => "FieldDefault::Other".to_owned(),
-    }
+    let number = match &*default.to_ascii_lowercase() {
+        "" | "0" | "false" => return "FieldDefault::Zero".to_owned(),
+        "null" => return "FieldDefault::Null".to_owned(),
+        "true" => Ok(1),
+        text => match text.strip_prefix("0x") {
+            Some(digits) => i64::from_str_radix(digits, 16),
+            None => text.parse(),
+        },
+    };
+    let number = number.unwrap_or_else(|_| panic!("the default {default} is of a kind that the encoder does not know"));
+    format!("FieldDefault::Int({number})")
 }
 
 /// A version range for a doc comment, such as `v0-v18` or `v3`.

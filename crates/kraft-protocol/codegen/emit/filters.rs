@@ -7,7 +7,7 @@ use super::code::write_table;
 use super::rules::NO_VALUE_NAMES;
 use super::titles::{lowercase_words, title};
 use crate::definitions::GeneratedDef;
-use crate::descriptions;
+use crate::descriptions::Descriptions;
 use crate::types::FilterType;
 
 /// The filter that a field on the wire needs.
@@ -20,6 +20,8 @@ pub(super) struct WireFilter {
     /// Singular and plural of what an array counts.
     pub unit: Option<(&'static str, &'static str)>,
     pub is_array: bool,
+    /// The meaning of its fields; empty if they differ.
+    pub description: String,
 }
 
 /// Fields with the same key share a filter.
@@ -60,6 +62,9 @@ impl WireFilters {
         if let Some(&index) = self.indexes.get(&key) {
             let existing = &mut self.filters[index];
             existing.filter_type = existing.filter_type.max(filter.filter_type);
+            if existing.description != filter.description {
+                existing.description.clear();
+            }
             return index;
         }
 
@@ -69,19 +74,12 @@ impl WireFilters {
         index
     }
 
-    /// Fails if a description applies to no filter, which is a mistake.
-    pub(super) fn check_all_descriptions_used(&self) {
-        let used_suffixes: Vec<&str> = self
-            .filters
-            .iter()
-            .filter_map(|filter| descriptions::find(&filter.name))
-            .map(|description| description.suffix)
-            .collect();
-        for suffix in descriptions::all_suffixes() {
-            assert!(
-                used_suffixes.contains(&suffix),
-                "descriptions: no filter ends with {suffix}"
-            );
+    /// Replaces the description of each filter that has one of its own.
+    pub(super) fn use_own_descriptions(&mut self, descriptions: &mut Descriptions) {
+        for filter in &mut self.filters {
+            if let Some(text) = descriptions.of_filter(&filter.name) {
+                filter.description = text;
+            }
         }
     }
 
@@ -100,20 +98,23 @@ impl WireFilter {
         FilterRow {
             name: self.name.clone(),
             title: title(&self.name),
-            description: self.description(),
+            description: self.status_text(),
             filter_type: self.filter_type,
             value_names: self.value_names,
             unit: self.unit,
         }
     }
 
-    /// The text for the status bar; may be empty.
-    fn description(&self) -> String {
-        match descriptions::find(&self.name) {
-            Some(description) => description.text.to_owned(),
-            None if self.is_array => format!("Number of {}", lowercase_words(&title(&self.name))),
-            None => String::new(),
+    /// The text for the status bar. The value of an array is its count.
+    fn status_text(&self) -> String {
+        if self.is_array && !self.description.is_empty() {
+            return format!(
+                "Number of {}. {}",
+                lowercase_words(&title(&self.name)),
+                self.description
+            );
         }
+        self.description.clone()
     }
 }
 
@@ -202,7 +203,7 @@ fn write_short_names(out: &mut String, filters: &[WireFilter], rows: &mut Vec<Fi
         }
         rows.push(FilterRow {
             name: short.to_owned(),
-            description: format!("Short for kraft.{}", filter.name),
+            description: format!("Short for kraft.{}. {}", filter.name, filter.status_text()),
             ..filter.row()
         });
     }

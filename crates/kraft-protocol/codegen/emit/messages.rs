@@ -7,6 +7,7 @@ use super::filters::{WireFilter, WireFilters};
 use super::rules::{NO_CONTENT, NO_VALUE_NAMES, RuleMatcher, has_configs, may_have_secrets};
 use super::titles::title;
 use crate::definitions::{FieldDef, MessageDef};
+use crate::descriptions::Descriptions;
 use crate::naming;
 use crate::types::{FieldStyle, FilterType, MessageKind, Primitive};
 
@@ -15,6 +16,9 @@ use crate::types::{FieldStyle, FilterType, MessageKind, Primitive};
 pub(super) struct MessageEmitter {
     plain_names: naming::PlainNames,
     rules: RuleMatcher,
+    descriptions: Descriptions,
+    /// The names of the current field and of those around it, outermost first.
+    field_path: Vec<String>,
     /// The content of the module `parts`: statics for the fields of structs and the elements of arrays.
     pub parts: String,
     /// The number of statics in `parts`.
@@ -23,6 +27,8 @@ pub(super) struct MessageEmitter {
     pub messages: String,
     /// References to all fields, in the order of message and `ord`.
     pub fields: Vec<String>,
+    /// The description of each of them, as a literal.
+    pub meanings: Vec<String>,
     pub filters: WireFilters,
 }
 
@@ -73,23 +79,25 @@ struct CurrentField<'a> {
 
 impl MessageEmitter {
     /// Generates all messages. The index of a message is its id.
-    pub(super) fn emit(messages: &[MessageDef]) -> MessageEmitter {
+    pub(super) fn emit(messages: &[MessageDef], descriptions: Descriptions) -> MessageEmitter {
         let mut emitter = MessageEmitter {
             plain_names: naming::PlainNames::new(messages),
+            descriptions,
             ..MessageEmitter::default()
         };
         for (id, message) in messages.iter().enumerate() {
             emitter.emit_message(id, message);
         }
         emitter.rules.check_all_rules_used();
-        emitter.filters.check_all_descriptions_used();
+        emitter.filters.use_own_descriptions(&mut emitter.descriptions);
+        emitter.descriptions.check_all_used();
         emitter
     }
 
     fn emit_message(&mut self, id: usize, message: &MessageDef) {
         let first = self.fields.len();
         let constant = constant_name(&message.name);
-        self.fields.push(format!("&messages::{constant}.root"));
+        self.add_field(message, format!("&messages::{constant}.root"));
         let (fields, descendants) = self.emit_struct(message, &message.fields, &[]);
         self.rules.check_secrets(message, &message.fields);
 
@@ -111,6 +119,7 @@ impl MessageEmitter {
                 value_names: NO_VALUE_NAMES,
                 unit: None,
                 is_array: false,
+                description: String::new(),
             });
             filter = format!("Some(FilterId({index}))");
         }
@@ -138,7 +147,8 @@ impl MessageEmitter {
         let mut descendants = 0;
         for (index, field) in fields.iter().enumerate() {
             let position = self.fields.len();
-            self.fields.push(format!("&parts::{array}[{index}]"));
+            self.field_path.push(field.name.clone());
+            self.add_field(message, format!("&parts::{array}[{index}]"));
             let field_type = if field.element_type().is_some() {
                 self.emit_array(message, field, path)
             } else {
@@ -155,6 +165,7 @@ impl MessageEmitter {
                 local_name,
             };
             let _ = writeln!(rows, "        {},", self.field_code(&current, &field_type));
+            self.field_path.pop();
             descendants += 1 + field_type.descendants();
         }
 
@@ -169,7 +180,7 @@ impl MessageEmitter {
     /// Generates the element of an array, and returns the type of the array.
     fn emit_array(&mut self, message: &MessageDef, array: &FieldDef, path: &[String]) -> FieldType {
         let element = self.next_part_name("E");
-        self.fields.push(format!("&parts::{element}"));
+        self.add_field(message, format!("&parts::{element}"));
         let name = naming::element_name(array);
         let element_type = self.emit_base_type(message, array, path, &name);
 
@@ -198,6 +209,13 @@ impl MessageEmitter {
         let path = [path, &[name.to_owned()]].concat();
         let (fields, descendants) = self.emit_struct(message, &field.fields, &path);
         FieldType::Struct { fields, descendants }
+    }
+
+    /// Appends a reference to the current field, and its description.
+    fn add_field(&mut self, message: &MessageDef, reference: String) {
+        self.fields.push(reference);
+        let description = self.descriptions.of_field(&message.name, &self.field_path);
+        self.meanings.push(format!("{description:?}"));
     }
 
     fn next_part_name(&mut self, prefix: &str) -> String {
@@ -240,6 +258,7 @@ impl MessageEmitter {
             value_names,
             unit,
             is_array,
+            description: self.descriptions.of_field(&message.name, &self.field_path),
         });
 
         // Versions, nullability, tag and default belong to the array, not to its element.

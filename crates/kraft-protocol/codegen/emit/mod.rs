@@ -13,6 +13,7 @@ use self::code::{message_reference, write_table};
 use self::indexes::write_indexes;
 use self::messages::MessageEmitter;
 use crate::definitions::{GeneratedDef, MessageDef};
+use crate::descriptions::Descriptions;
 use crate::types::MessageKind;
 
 /// Sorts the messages into the order of their ids: framing structures and headers, requests and responses by
@@ -41,8 +42,13 @@ fn rank(kind: MessageKind) -> u8 {
 }
 
 /// Generates the tables. The index of a message is its id.
-pub(crate) fn tables(messages: &[MessageDef], generated: Vec<GeneratedDef>) -> String {
-    let emitter = MessageEmitter::emit(messages);
+pub(crate) fn tables(
+    messages: &[MessageDef],
+    generated: Vec<GeneratedDef>,
+    descriptions: Descriptions,
+    purposes: &[String],
+) -> String {
+    let emitter = MessageEmitter::emit(messages, descriptions);
     let message_rows: Vec<String> = messages.iter().map(message_reference).collect();
 
     let mut out = String::from("/// The messages by their names.\n");
@@ -65,6 +71,20 @@ pub(crate) fn tables(messages: &[MessageDef], generated: Vec<GeneratedDef>) -> S
         "FIELDS",
         "&FieldSpec",
         &emitter.fields,
+    );
+    write_table(
+        &mut out,
+        "The meaning of each field, in the same order.",
+        "DESCRIPTIONS",
+        "&str",
+        &emitter.meanings,
+    );
+    write_table(
+        &mut out,
+        "What the APIs and the metadata records are for.",
+        "PURPOSES",
+        "Purpose",
+        purposes,
     );
     emitter.filters.write(&mut out, generated);
     write_indexes(&mut out, messages);

@@ -6,6 +6,7 @@
 //! Source of the model: Kafka's message definitions (`clients/src/main/resources/common/message/README.md`).
 
 use std::ffi::CStr;
+use std::fmt;
 
 use super::values::ValueNames;
 use crate::bytes::FieldId;
@@ -32,10 +33,39 @@ impl Versions {
         Versions { first, last }
     }
 
+    /// Checks a version of the API or the record `name` that a user has given.
+    ///
+    /// # Errors
+    /// A sentence with the range, if it does not contain `version`.
+    pub fn require(self, name: &str, version: i16) -> Result<(), String> {
+        let Versions { first, last } = self;
+        if self.contains(version) {
+            Ok(())
+        } else if first == last {
+            Err(format!("{name} v{version} is unknown. Its only version is {first}"))
+        } else {
+            Err(format!(
+                "{name} v{version} is unknown. Use a version from {first} to {last}"
+            ))
+        }
+    }
+
     /// Whether `version` is in the range.
     #[inline]
     pub const fn contains(self, version: i16) -> bool {
         self.first <= version && version <= self.last
+    }
+}
+
+impl fmt::Display for Versions {
+    /// As in Kafka's definitions: `0-3`, `2+`, `4` or `none`.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Versions { first, last } if first > last => f.write_str("none"),
+            Versions { first, last } if first == last => write!(f, "{first}"),
+            Versions { first, last: i16::MAX } => write!(f, "{first}+"),
+            Versions { first, last } => write!(f, "{first}-{last}"),
+        }
     }
 }
 
@@ -132,10 +162,8 @@ pub enum FieldDefault {
     Zero,
     /// The definition has `"default": "null"`.
     Null,
-    /// A small number.
-    Int(i16),
-    /// Any other value. The tables do not have it, because only the defaults of tagged fields are needed.
-    Other,
+    /// A number; 1 for true.
+    Int(i64),
 }
 
 /// One field of a message.
@@ -218,7 +246,7 @@ pub struct FilterSpec {
     pub name: &'static CStr,
     /// The name in the tree, such as `Broker ID`.
     pub title: &'static CStr,
-    /// The description for the status bar. Empty if the title says enough.
+    /// The description for the status bar.
     pub description: &'static CStr,
     /// The type of the values.
     pub filter_type: FilterType,
@@ -380,6 +408,22 @@ pub struct Api {
     pub(crate) lowest_in_kafka_4: i16,
     /// Differences from other APIs.
     pub quirks: ApiQuirks,
+}
+
+impl PartialEq for Api {
+    fn eq(&self, other: &Api) -> bool {
+        self.request == other.request
+    }
+}
+
+/// What an API or a metadata record is for.
+#[derive(Debug)]
+pub struct Purpose {
+    pub(super) name: &'static str,
+    /// One line, without a full stop.
+    pub summary: &'static str,
+    /// Who sends the request to whom, or who writes the record.
+    pub origin: &'static str,
 }
 
 /// Differences from other APIs on the wire.

@@ -2,6 +2,7 @@
 
 mod decode;
 mod definitions;
+mod descriptions;
 mod filter_names;
 mod pseudonyms;
 mod redact;

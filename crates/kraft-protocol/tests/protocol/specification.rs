@@ -32,6 +32,6 @@ fn object_tree(direction: Direction, pdu: &[u8]) -> String {
     let fields = ObjectTreeBuilder::new(&tape, API, None, 0, TREE_BUDGET).build(pdu);
     let name = body.message.name();
     let mut text = format!("{name} message v{} [0x0000, {}B]\n", body.version, reader.pos());
-    write_fields(&fields, &mut String::new(), &mut text).expect("a string can be written");
+    write_fields(&fields, false, &mut String::new(), &mut text).expect("a string can be written");
     text
 }
