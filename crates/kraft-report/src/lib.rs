@@ -58,7 +58,7 @@ pub use not_read::{NotRead, NotReadReason, ResetLoss};
 pub use preceding::PrecedingChange;
 pub use report::{CaptureSummary, HiddenEntries, Report, Verdict};
 pub use rule_name::RuleName;
-pub use scope::{ClientFilter, Labels, Narrowing, Scope, similar_names};
+pub use scope::{ClientFilter, Labels, Narrowing, Scope};
 pub use section::{ColumnInfo, TableSection, omitted_rows_text};
 pub use selection::TappedPdu;
 pub use taps::{DIAGNOSIS_TAP, EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap, TapId, Taps, UnfilteredTap};

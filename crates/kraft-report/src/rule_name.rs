@@ -10,8 +10,7 @@ use kraft_diagnosis::ExpertTarget;
 use kraft_diagnosis::checks::all_rules;
 use kraft_protocol::bytes::FAULT_EXPERT_INFOS;
 use kraft_protocol::schema::error_codes::ERROR_CODES;
-
-use super::scope::similar_names;
+use kraft_protocol::util::similar_names;
 
 /// The diagnostics of `decode()` that are neither faults nor rules.
 const DECODER_CHECKS: [&str; 8] = [

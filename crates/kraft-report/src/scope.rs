@@ -6,15 +6,12 @@ use std::io;
 use foldhash::HashSet;
 use kraft_diagnosis::{Argument, Component, ComponentKind, JudgedEpisode, LoggedFinding};
 use kraft_protocol::util::text::write_text;
-use kraft_protocol::util::{Name, NameKind, RedactableText, TextSink};
+use kraft_protocol::util::{Name, NameKind, RedactableText, TextSink, similar_names};
 use kraft_state::facts::ClientKey;
 use kraft_state::{MemberLabel, ReaderId, State};
 use smallvec::SmallVec;
 
 use super::unnamed_topics;
-
-/// The maximum number of names that an error suggests.
-const MAX_SUGGESTIONS: usize = 5;
 
 /// The clients, groups and topics that a report is narrowed to.
 ///
@@ -586,27 +583,4 @@ fn no_match(mut message: String, unnamed: &[Name], state: &State) -> io::Error {
         message += &format!(". {caveat}. {}", unnamed_topics::REMEDY);
     }
     io::Error::new(io::ErrorKind::InvalidInput, message)
-}
-
-/// The names that contain `wanted` or that a few typos turn into it, the most similar first.
-pub fn similar_names<'a>(wanted: &str, known: &'a [impl AsRef<str>]) -> Vec<&'a str> {
-    /// The share of the characters that have to be right.
-    const MIN_SIMILARITY: f64 = 0.6;
-
-    let wanted = wanted.to_lowercase();
-    let mut candidates = Vec::new();
-    for name in known.iter().map(AsRef::as_ref) {
-        let lower_case = name.to_lowercase();
-        let similarity = strsim::normalized_damerau_levenshtein(&wanted, &lower_case);
-        if similarity >= MIN_SIMILARITY || lower_case.contains(&wanted) {
-            candidates.push((similarity, name));
-        }
-    }
-    candidates.sort_by(|one, other| other.0.total_cmp(&one.0).then(one.1.cmp(other.1)));
-    candidates.dedup();
-    candidates
-        .into_iter()
-        .take(MAX_SUGGESTIONS)
-        .map(|(_, name)| name)
-        .collect()
 }

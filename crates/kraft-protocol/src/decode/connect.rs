@@ -58,9 +58,7 @@ pub(super) fn hide_secrets(tape: &mut Tape, first_event: usize, pdu: &[u8]) {
                     RECORD_HEADER_VALUE => false,
                     // Compression leaves the first key readable, and often a password, but not always the start of a
                     // value.
-                    COMPRESSED_RECORDS if contains(bytes, CONNECTOR_KEY_PREFIX) || contains(bytes, TASK_KEY_PREFIX) => {
-                        true
-                    }
+                    COMPRESSED_RECORDS if batch_may_contain_secret(bytes) => true,
                     // The remains of a truncated or damaged batch.
                     _ => is_config_topic || may_contain_secret(bytes),
                 };
@@ -81,6 +79,11 @@ pub fn is_secret(key: &[u8], bytes: &[u8]) -> bool {
 /// Whether bytes that could not be decoded may contain a record with a secret.
 pub(super) fn may_contain_secret(bytes: &[u8]) -> bool {
     contains(bytes, CONFIG_SIGNATURE) || contains(bytes, SESSION_KEY)
+}
+
+/// Whether the bytes of a batch that could not be decoded to its end, which may be compressed, may contain a secret.
+pub fn batch_may_contain_secret(bytes: &[u8]) -> bool {
+    may_contain_secret(bytes) || contains(bytes, CONNECTOR_KEY_PREFIX) || contains(bytes, TASK_KEY_PREFIX)
 }
 
 /// The bytes by which a secret value is recognized in a record with this key; `None` if the key is not one of

@@ -29,6 +29,7 @@ pub use message::{
     decode_with_context,
 };
 pub use part::{
-    coordinator_topic_of, decode_consumer_part, decode_lone_batches, decode_lone_record, decode_part_length,
+    coordinator_topic_of, decode_consumer_part, decode_lone_batches, decode_lone_record, decode_metadata_value,
+    decode_part_length,
 };
 pub use pdu::{DecodedBody, decode_header_and_body, decode_size_prefix};

@@ -59,6 +59,11 @@ pub fn decode_lone_record(reader: ByteReader, tape: &mut Tape) {
     hide_secrets(reader, false, tape);
 }
 
+/// Decodes all of `reader` as the value of a record in the metadata log.
+pub fn decode_metadata_value(reader: ByteReader, tape: &mut Tape) {
+    BatchDecoder::new(reader, tape, RecordsWanted::All, true, decode_with_context).decode_metadata_record();
+}
+
 /// Hides the configs of Kafka Connect, and the remains of damaged records if they may belong to the metadata log.
 fn hide_secrets(reader: ByteReader, is_compressed: bool, tape: &mut Tape) {
     connect::hide_secrets(tape, 0, reader.captured());

@@ -69,6 +69,7 @@ limits! {
             "the others may count twice";
         // The dump of Kafka's largest request by `xxd` fits.
         PASTED_BYTES: usize = 512 << 20, Bytes, "the input of `decode`", "it is refused";
+        JSON_MESSAGE_BYTES: usize = 1 << 30, Bytes, "the JSON of one message for `encode`", "it is refused";
     }
 
     "Messages" {

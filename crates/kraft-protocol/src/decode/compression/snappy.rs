@@ -4,7 +4,9 @@ use super::output::{BoundedOutput, DecompressOutcome, four_bytes};
 
 /// The magic number of the Java library's snappy framing. Two 4-byte versions follow it in the header.
 pub(crate) const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
-pub(super) const XERIAL_HEADER_LEN: usize = 16;
+/// The magic, the version of snappy-java's framing, and the oldest one that can read it.
+pub(crate) const XERIAL_HEADER: &[u8] = b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
+pub(super) const XERIAL_HEADER_LEN: usize = XERIAL_HEADER.len();
 
 pub(super) fn decompress_snappy(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
     if !input.starts_with(XERIAL_MAGIC) {

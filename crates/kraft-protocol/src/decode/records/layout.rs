@@ -27,11 +27,11 @@ pub(super) const MIN_BATCH_LENGTH: i32 = 49;
 pub(super) const MIN_MESSAGE_LENGTH: i32 = 14;
 
 // Bits in the attributes of a batch.
-pub(super) const CODEC_BITS: i64 = 0b111;
-pub(super) const LOG_APPEND_TIME_BIT: i64 = 1 << 3;
-pub(super) const TRANSACTIONAL_BIT: i64 = 1 << 4;
-pub(super) const CONTROL_BIT: i64 = 1 << 5;
-pub(super) const DELETE_HORIZON_BIT: i64 = 1 << 6;
+pub(crate) const CODEC_BITS: i64 = 0b111;
+pub(crate) const LOG_APPEND_TIME_BIT: i64 = 1 << 3;
+pub(crate) const TRANSACTIONAL_BIT: i64 = 1 << 4;
+pub(crate) const CONTROL_BIT: i64 = 1 << 5;
+pub(crate) const DELETE_HORIZON_BIT: i64 = 1 << 6;
 
 /// The `N` bytes at position `at`, or `None` if `bytes` is too short.
 pub(super) fn bytes_at<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {

@@ -28,7 +28,7 @@ const READ_BY_RULES: [u16; 9] = [
 impl BatchDecoder<'_, '_> {
     /// Decodes a metadata record: frame version, type, version and fields. Returns false if the value does not start
     /// like one; the caller must then rewind the tape.
-    pub(super) fn decode_metadata_record(&mut self) -> bool {
+    pub(crate) fn decode_metadata_record(&mut self) -> bool {
         let node = self.tape.open(fields::METADATA_RECORD, self.reader.pos(), 0, 0);
         // Other frame versions may have type and version elsewhere.
         if self.decode_unsigned_varint(fields::METADATA_FRAME_VERSION) != Some(SUPPORTED_FRAME_VERSION) {
