@@ -161,7 +161,7 @@ fn is_default(field: &FieldSpec, ord: u16, view: &StructView) -> bool {
     if let Some(leaf) = view.find(ord) {
         return match (leaf.value, field.default) {
             (FieldValue::Null, default) => default == FieldDefault::Null,
-            (FieldValue::Int(number), FieldDefault::Int(default)) => number == i64::from(default),
+            (FieldValue::Int(number), FieldDefault::Int(default)) => number == default,
             (FieldValue::Int(number), _) => is_zero_by_default && number == 0,
             (FieldValue::Bool(byte), _) => is_zero_by_default && byte == 0,
             (FieldValue::Uuid, _) => is_zero_by_default && leaf.uuid() == Some([0; 16]),

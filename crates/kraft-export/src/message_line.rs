@@ -8,15 +8,16 @@ use std::net::SocketAddr;
 
 use hashlink::LinkedHashSet;
 use kraft_analysis::{Analysis, Dissection, Pdu, topic_ids};
-use kraft_protocol::bytes::{FieldId, FieldNode, FieldValue, LocatedFault, Severity, Tape, TapeNode, payload};
+use kraft_protocol::bytes::{Fault, FieldValue, LocatedFault, Severity, Tape, TapeEvent, payload};
+use kraft_protocol::encode::{Json, MessageJson, OriginalBytes};
 use kraft_protocol::object_tree::{field_name, spec_of};
 use kraft_protocol::schema::error_codes::ErrorCode;
-use kraft_protocol::schema::values::ValueNames;
-use kraft_protocol::schema::{self, ErrorCodeSet, FieldType, FilterId, FilterValue, header, values_outside_records};
+use kraft_protocol::schema::{ErrorCodeSet, FilterId, header, values_outside_records};
 use kraft_protocol::util::text::{kafka_uuid, write_text};
 use kraft_protocol::util::{Direction, TimeDelta};
 
-use super::json::{Address, Base64, JsonWriter, lossy_text};
+use super::field_json::FieldWriter;
+use super::json::{Address, Base64, JsonWriter, lossy_text, write_pretty};
 use super::proxy_link::ProxyLink;
 
 /// The memory that each line reuses.
@@ -109,8 +110,12 @@ impl<'a> MessageLine<'a> {
     /// Adds the top-level field of the PDU whose message type passes a test, or else null.
     fn write_part(&self, is_wanted: impl Fn(u16) -> bool, json: &mut JsonWriter) {
         let mut parts = self.tape.nodes(self.pdu.captured).fields();
+        let writer = FieldWriter {
+            analysis: self.analysis,
+            forwarded_version: self.dissection.inner.map(|inner| inner.api.1),
+        };
         match parts.find(|part| part.id.is_root() && is_wanted(part.id.message)) {
-            Some(part) => self.write_field(&part, json),
+            Some(part) => writer.write_field(&part, json),
             None => json.value(&()),
         }
     }
@@ -125,6 +130,16 @@ impl<'a> MessageLine<'a> {
             Some(String::from_utf8_lossy(&state.names.bytes(id)).into_owned())
         } else {
             None
+        }
+    }
+
+    /// The client id in the header of a request.
+    fn own_client_id(&self) -> Option<Cow<'a, str>> {
+        let mut values =
+            values_outside_records(self.tape.events()).take_while(|(id, ..)| header::is_framing(id.message));
+        match values.find(|(id, ..)| *id == header::CLIENT_ID)? {
+            (_, at, len, FieldValue::Text { prefix }) => Some(lossy_text(payload(self.pdu.captured, at, len, prefix))),
+            _ => None,
         }
     }
 
@@ -186,102 +201,122 @@ impl<'a> MessageLine<'a> {
         if let Some(layout) = dissection.older_layout() {
             json.entry("layout_version", &layout);
         }
-        json.entry("client_id", &self.client_id());
+        let client_id = self.client_id();
+        json.entry("client_id", &client_id);
+        if dissection.direction == Direction::Request && client_id.as_deref() != self.own_client_id().as_deref() {
+            json.entry("client_id_inferred", &true);
+        }
         json.entry("size", &pdu.length);
         json.entry("topics", &self.topics());
         json.entry("info", info);
-        self.write_part(header::is_header, json.key("header"));
-        let is_body = |id| dissection.body.is_some_and(|body| body.id == id);
-        self.write_part(is_body, json.key("body"));
+        self.write_parts(json);
         json.entry("errors", &self.errors());
-        json.entry("faults", &self.faults());
+        self.write_deviations(json);
         json.raw(b"}");
     }
 
-    /// Adds a field to an object. As for records, the key has a suffix if the value is a secret or is not text.
-    #[inline(always)]
-    fn write_member(&self, node: &FieldNode<'a>, json: &mut JsonWriter) {
-        let name = field_name(node.id, node.spec());
-        if node.value.is_none() {
-            return self.write_field(node, json.key(name));
+    /// Adds the header and the body.
+    fn write_parts(&self, json: &mut JsonWriter) {
+        self.write_part(header::is_header, json.key("header"));
+        let is_body = |id| self.dissection.body.is_some_and(|body| body.id == id);
+        self.write_part(is_body, json.key("body"));
+    }
+
+    /// Adds the keys that are needed to encode the message, but do not only describe it.
+    fn write_essentials(&self, json: &mut JsonWriter) {
+        let is_request = self.dissection.direction == Direction::Request;
+        json.entry("direction", if is_request { "request" } else { "response" });
+        json.entry("api", &self.dissection.api_name());
+        json.entry("api_version", &self.dissection.api.map(|(_, version)| version));
+        if let Some(layout) = self.dissection.older_layout() {
+            json.entry("layout_version", &layout);
         }
-        match node.filter_value() {
-            FilterValue::Int(number) => json.entry(name, &number),
-            FilterValue::Hidden => json.key_with_suffix(name, "_hidden").value(&true),
-            FilterValue::Bytes(bytes) => match std::str::from_utf8(bytes) {
-                Ok(text) => json.entry(name, text),
-                Err(_) => json.key_with_suffix(name, "_base64").value(&Base64(bytes)),
-            },
-            FilterValue::Uuid(id) if node.spec().names == ValueNames::TopicIds => {
-                self.write_field(node, json.key(name));
-                json.key("topic_name");
-                let write = |name: &[u8]| json.value(&lossy_text(name));
-                if self.analysis.read_topic_name(id, write).is_none() {
-                    json.value(&());
+        self.write_parts(json);
+    }
+
+    /// Adds the faults, and what else keeps the fields from giving the bytes of the message.
+    fn write_deviations(&self, json: &mut JsonWriter) {
+        let faults = self.faults();
+        json.entry("faults", &faults);
+        if self.pdu.captured.len() < self.pdu.length as usize || self.tape.is_limited() {
+            return json.entry("truncated", &true);
+        }
+        let is_in_fields = |fault| matches!(fault, Fault::CutBatch | Fault::InvalidUtf8 | Fault::OlderLayout { .. });
+        let is_tolerated = faults.iter().all(|fault| fault.severity == Severity::Note);
+        if !faults.is_empty() && is_tolerated && !self.tape.faults().all(|located| is_in_fields(located.fault)) {
+            self.write_original(json);
+        }
+    }
+
+    /// Adds the bytes of a valid message, if its fields give others.
+    #[cold]
+    fn write_original(&self, json: &mut JsonWriter) {
+        let Some(encoded) = self.encode_fields().filter(|encoded| encoded != self.pdu.captured) else {
+            return;
+        };
+        let is_hidden = |event: &TapeEvent| {
+            matches!(
+                event,
+                TapeEvent::Leaf {
+                    value: FieldValue::Hidden { .. },
+                    ..
                 }
-            }
-            _ => self.write_field(node, json.key(name)),
+            )
+        };
+        if self.tape.events().iter().any(is_hidden) {
+            return json.entry("original_hidden", &true);
         }
-    }
-
-    /// Adds the children to an object. Children that can occur several times go to `repeated` instead: unknown tagged
-    /// fields, and the messages inside a compressed message of magic 0 or 1.
-    fn write_members(&self, node: &FieldNode<'a>, repeated: &mut Vec<FieldNode<'a>>, json: &mut JsonWriter) {
-        const RECORD_SET: FieldId = schema::messages::MESSAGE_SETS.id_of("RecordSet");
-        for child in node.children() {
-            let TapeNode::Field(child) = child else { continue };
-            match child.id {
-                // Tagged fields count as fields of the struct around them, and a known one is shown by its name alone.
-                header::TAGGED_FIELDS => self.write_members(&child, repeated, json),
-                header::TAG | header::TAG_SIZE if node.id != header::TAGGED_FIELD => {}
-                header::TAGGED_FIELD | RECORD_SET => repeated.push(child),
-                _ => self.write_member(&child, json),
-            }
-        }
-    }
-
-    fn write_struct(&self, node: &FieldNode<'a>, json: &mut JsonWriter) {
-        let mut repeated = Vec::new();
-        json.raw(b"{");
-        self.write_members(node, &mut repeated, json);
-        if let Some(first) = repeated.first() {
-            json.key(field_name(first.id, first.spec()));
-            self.write_array(repeated.into_iter(), json);
-        }
+        json.key("original").raw(b"{");
+        json.entry(OriginalBytes::BYTES, &Base64(self.pdu.captured));
+        json.entry(OriginalBytes::CHECKSUM, &OriginalBytes::checksum(&encoded));
         json.raw(b"}");
     }
 
-    fn write_array(&self, elements: impl Iterator<Item = FieldNode<'a>>, json: &mut JsonWriter) {
-        json.raw(b"[");
-        for element in elements {
-            json.element();
-            self.write_field(&element, json);
-        }
-        json.raw(b"]");
+    /// The usual encoding of the fields; `None` if `encode` rejects them.
+    fn encode_fields(&self) -> Option<Vec<u8>> {
+        let line = object_line(|json| self.write_essentials(json)).ok()?;
+        let json: Json = serde_json::from_slice(&line).ok()?;
+        let mut encoded = Vec::new();
+        MessageJson::read(&json).ok()?.write(&mut encoded).ok()?;
+        Some(encoded)
     }
+}
 
-    fn write_field(&self, node: &FieldNode<'a>, json: &mut JsonWriter) {
-        if node.value.is_none() {
-            // The other children of an array or of records are bytes that were not decoded.
-            let children = node.children().fields();
-            return match node.spec().kind {
-                FieldType::Array(element) => {
-                    self.write_array(children.filter(|child| child.spec().name == element.name), json);
-                }
-                FieldType::Records => self.write_array(children.filter(|child| child.value.is_none()), json),
-                _ => self.write_struct(node, json),
-            };
-        }
-        match node.filter_value() {
-            FilterValue::Float(number) => json.value(&number),
-            FilterValue::Int(number) => json.value(&number),
-            FilterValue::Bool(byte) => json.value(&(byte != 0)),
-            FilterValue::Uuid(id) => json.value(&*kafka_uuid(id)),
-            FilterValue::Text(bytes) => json.value(&lossy_text(bytes)),
-            FilterValue::Bytes(bytes) => json.value(&Base64(bytes)),
-            _ => json.value(&()),
-        }
-    }
+/// The line of an object with the members that `write` adds.
+fn object_line(write: impl FnOnce(&mut JsonWriter)) -> io::Result<Vec<u8>> {
+    let mut line = Vec::new();
+    let mut buffer = Vec::new();
+    let mut json = JsonWriter::new(&mut line, &mut buffer);
+    json.raw(b"{");
+    write(&mut json);
+    json.raw(b"}");
+    json.finish()?;
+    Ok(line)
+}
+
+/// Writes the PDU that was dissected last as the JSON that `encode` reads, with a line for each field.
+///
+/// # Errors
+/// If `out` cannot be written.
+pub fn write_encodable(
+    dissection: &Dissection,
+    pdu: &Pdu,
+    tape: &Tape,
+    analysis: &Analysis,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    let message = MessageLine {
+        dissection,
+        pdu,
+        tape,
+        analysis,
+        proxy: None,
+    };
+    let line = object_line(|json| {
+        message.write_essentials(json);
+        message.write_deviations(json);
+    })?;
+    write_pretty(&serde_json::from_slice::<Json>(&line)?, out)
 }
 
 /// The strings with a filter in a message, outside of its records.
