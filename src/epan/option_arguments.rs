@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
-use kraft_export::{RecordDirection, find_api};
+use kraft_export::RecordDirection;
 use kraft_protocol::schema::Api;
+use kraft_protocol::schema::find_api;
 use kraft_report::Narrowing;
 
 use super::sys;

@@ -13,6 +13,7 @@ mod damaged_batches;
 mod decryption;
 mod departed;
 mod detection;
+mod encoded;
 mod encrypted;
 mod failing_items;
 mod filters;

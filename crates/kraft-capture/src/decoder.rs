@@ -1,14 +1,14 @@
 //! Decodes bytes without a capture. The messages pass through the analysis as those of one connection.
 
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Write};
 
 use kraft_analysis::{Analysis, AnalysisOptions, AnalysisScope, Dissection, Pass, Pdu};
-use kraft_export::{Decoded, DecodedKind, DecodedMessage, Diagnostic, find_api};
+use kraft_export::{Decoded, DecodedKind, DecodedMessage, Diagnostic, write_encodable};
 use kraft_net::{MAX_SIZE, Side};
 use kraft_protocol::bytes::{ByteRange, Severity, Tape};
 use kraft_protocol::decode::{RecordsWanted, sasl};
 use kraft_protocol::object_tree::TREE_BUDGET;
-use kraft_protocol::schema::{self, header};
+use kraft_protocol::schema::{self, find_api, header};
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, Timestamp};
 
 use super::foreign_bytes::hide_foreign_bytes;
@@ -97,15 +97,9 @@ impl Decoder {
     /// # Errors
     /// [`ErrorKind::InvalidInput`] if the API or its version is unknown. The error says what is known.
     pub fn response_to(mut self, api: &str, version: i16) -> io::Result<Decoder> {
-        let invalid = |text: String| io::Error::new(ErrorKind::InvalidInput, text);
         let known = find_api(api)?;
-        let versions = known.versions();
-        if !versions.contains(version) {
-            return Err(invalid(format!(
-                "{} v{version} is unknown. Use a version from {} to {}",
-                known.name, versions.first, versions.last
-            )));
-        }
+        let checked = known.versions().require(known.name, version);
+        checked.map_err(|text| io::Error::new(ErrorKind::InvalidInput, text))?;
         self.response_api = Some((known.request.key, version));
         Ok(self)
     }
@@ -115,30 +109,27 @@ impl Decoder {
     /// The trees have at most about 100,000 fields for each megabyte of the input, and a million in total. Messages after
     /// that limit are not decoded, and the result is then [`Incomplete`](kraft_export::Validity::Incomplete).
     pub fn decode(&self, bytes: &[u8]) -> Decoded {
-        let budget = bytes.len().saturating_mul(TREE_BYTES_PER_BYTE);
-        let budget = budget.clamp(MIN_TREE_BUDGET, TREE_BUDGET);
-        if let Some(guess) = self.find_part(bytes) {
-            return decode_parts(bytes, guess, budget);
+        match self.find_part(bytes) {
+            Some(guess) => decode_parts(bytes, guess, tree_budget(bytes)),
+            None => PastedConversation::new(*self, bytes).decode_all(bytes),
         }
+    }
 
-        let mut conversation = PastedConversation::new(*self, bytes, budget);
-        let mut messages = Vec::new();
-        let mut offset = 0;
-        loop {
-            let mut message = conversation.decode_next(&bytes[offset..]);
-            message.input_offset = offset;
-            offset += message.size as usize;
-
-            let left = bytes.len() - offset;
-            let is_last = left == 0 || conversation.budget == 0 || message.kind == DecodedKind::Unknown;
-            if is_last && left > 0 {
-                message.add_undecoded_rest(left);
-            }
-            messages.push(message);
-            if is_last {
-                return Decoded::new(messages);
-            }
+    /// Like [`decode`](Decoder::decode), but also writes each message as the JSON that [`encode`](crate::encode()) reads, with a
+    /// line for each field.
+    ///
+    /// # Errors
+    /// [`ErrorKind::InvalidInput`] if the bytes are a [part of a message](MessagePart), and any error of `out`.
+    pub fn write_encodable(&self, bytes: &[u8], out: &mut impl Write) -> io::Result<Decoded> {
+        if self.find_part(bytes).is_some() {
+            let text = "These bytes are a part of a message, but only whole requests and responses can be encoded";
+            return Err(io::Error::new(ErrorKind::InvalidInput, text));
         }
+        let mut conversation = PastedConversation::new(*self, bytes);
+        conversation.json = Some(Ok(Vec::new()));
+        let decoded = conversation.decode_all(bytes);
+        out.write_all(&conversation.json.transpose()?.unwrap_or_default())?;
+        Ok(decoded)
     }
 
     /// The part of a message that `bytes` are, or `None` if they are taken for whole messages.
@@ -151,6 +142,14 @@ impl Decoder {
             self.has_size_prefixes.is_some() || self.response_api.is_some() || self.has_only_requests;
         if expects_messages { None } else { detect_part(bytes) }
     }
+}
+
+/// The memory in bytes that the trees of an input may take.
+fn tree_budget(input: &[u8]) -> usize {
+    input
+        .len()
+        .saturating_mul(TREE_BYTES_PER_BYTE)
+        .clamp(MIN_TREE_BUDGET, TREE_BUDGET)
 }
 
 /// The role of the next bytes in the conversation.
@@ -178,10 +177,12 @@ struct PastedConversation {
     expects_tokens: bool,
     /// The memory in bytes that further trees may take.
     budget: usize,
+    /// The messages so far as JSON, if that is wanted.
+    json: Option<io::Result<Vec<u8>>>,
 }
 
 impl PastedConversation {
-    fn new(options: Decoder, input: &[u8], budget: usize) -> PastedConversation {
+    fn new(options: Decoder, input: &[u8]) -> PastedConversation {
         let mut analysis = Analysis::new(AnalysisOptions {
             scope: AnalysisScope::EXPORT,
             ..AnalysisOptions::default()
@@ -199,7 +200,28 @@ impl PastedConversation {
             tape: Tape::new(),
             frame: 0,
             expects_tokens: false,
-            budget,
+            budget: tree_budget(input),
+            json: None,
+        }
+    }
+
+    fn decode_all(&mut self, bytes: &[u8]) -> Decoded {
+        let mut messages = Vec::new();
+        let mut offset = 0;
+        loop {
+            let mut message = self.decode_next(&bytes[offset..]);
+            message.input_offset = offset;
+            offset += message.size as usize;
+
+            let left = bytes.len() - offset;
+            let is_last = left == 0 || self.budget == 0 || message.kind == DecodedKind::Unknown;
+            if is_last && left > 0 {
+                message.add_undecoded_rest(left);
+            }
+            messages.push(message);
+            if is_last {
+                return Decoded::new(messages);
+            }
         }
     }
 
@@ -326,6 +348,11 @@ impl PastedConversation {
         self.analysis.forget_findings();
         let dissection = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
         hide_foreign_bytes(&mut self.tape, bytes);
+        if let Some(Ok(json)) = &mut self.json
+            && let Err(error) = write_encodable(&dissection, &pdu, &self.tape, &self.analysis, json)
+        {
+            self.json = Some(Err(error));
+        }
 
         if let (NextMessage::Request, Some((key, version))) = (next, dissection.api) {
             self.expects_tokens = schema::api(key).is_some_and(|api| api.quirks.raw_tokens_follow.contains(version));

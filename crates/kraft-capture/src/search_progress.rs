@@ -14,10 +14,12 @@ pub enum NameSearchEvent {
     Warning(String),
 }
 
+type Handler = dyn FnMut(NameSearchEvent);
+
 /// Passes the events of one search on. Its clones share the user's function.
 #[derive(Clone, Default)]
 pub(crate) struct SearchProgress {
-    handler: Option<Rc<RefCell<dyn FnMut(NameSearchEvent)>>>,
+    handler: Option<Rc<RefCell<Handler>>>,
     /// The position that was passed on last.
     position: u64,
     /// The size of the files, if the search has read on since it last stopped.

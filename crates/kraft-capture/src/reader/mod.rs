@@ -14,9 +14,10 @@ use kraft_diagnosis::AnalysisDepth;
 use kraft_diagnosis::checks::Verification;
 use kraft_export::{
     Baseline, BaselineBuilder, BaselineOptions, MessageExport, PlainType, RecordDirection, RecordExport, RecordFilter,
-    RecordOptions, find_api,
+    RecordOptions,
 };
 use kraft_protocol::redact::MessageCleaner;
+use kraft_protocol::schema::find_api;
 use kraft_protocol::util::TimeDelta;
 use kraft_report::{NameMasker, Narrowing, Report, UnfilteredTap};
 use kraft_state::RecordOutcome;

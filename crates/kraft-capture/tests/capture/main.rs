@@ -4,6 +4,7 @@ mod damaged;
 mod decoder;
 mod early_ends;
 mod encapsulation;
+mod encode;
 mod extract;
 mod files;
 mod hostile_memory;
