@@ -146,7 +146,7 @@ fn input_that_cannot_be_decoded_is_an_error_with_a_remedy() {
         (
             &["--api", "Nothing", "--api-version", "0"],
             RESPONSE,
-            "Use one of Produce, Fetch",
+            "kraftshark explain lists all",
         ),
         (
             &["--api", "heartbeat", "--api-version", "99"],

@@ -27,7 +27,7 @@ fn apis_are_selected_by_name_or_key() {
 
     let unknown = run(&["messages", "--api", "Fetsh", SHOP]);
     assert!(
-        unknown.status == 2 && unknown.stderr.contains("Use one of Produce, Fetch"),
+        unknown.status == 2 && unknown.stderr.contains("Did you mean Fetch?"),
         "{unknown:?}"
     );
     let unused = run(&["messages", "--api", "Vote", SHOP]);

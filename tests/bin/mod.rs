@@ -7,6 +7,8 @@ mod capture;
 mod clients;
 mod command;
 mod decode;
+mod encode;
+mod explain;
 mod extract;
 mod framings;
 #[cfg(unix)]

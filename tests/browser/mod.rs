@@ -1,4 +1,4 @@
-//! Tests the HTML report in Chromium. `.ci/run gui` runs them.
+//! Tests the HTML pages in Chromium. `.ci/run gui` runs them.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
@@ -8,6 +8,8 @@ use std::{env, fs, thread};
 
 use kraft_testing::pages::{between, page, page_with};
 use kraft_testing::recordings::report_of_case;
+
+use crate::harness::command::run;
 
 /// The result of loading a page in a browser.
 struct PageLoad {
@@ -141,4 +143,25 @@ fn in_a_browser_the_lanes_are_on_the_first_screen_the_reasons_are_in_print_and_t
     for item in &report.problems[0].proof {
         assert!(result.contains(&*item.reason), "{result}");
     }
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn in_a_browser_a_field_highlights_its_bytes_and_each_part_has_a_color() {
+    let page = run(&["explain", "Produce", "--api-version", "9", "--html"]).stdout;
+    let source = page.replace('&', "&amp;").replace('"', "&quot;");
+    // A script cannot move the pointer, but the same rule applies to the focus.
+    let script = "onload = () => { const page = document.querySelector('iframe').contentDocument;
+        const colors = () => [...page.querySelectorAll('#request .bytes td')].map(byte => getComputedStyle(byte).backgroundColor);
+        const before = colors();
+        const marked = name => {
+            [...page.querySelectorAll('#request .tree tr')].find(row => row.cells[0].innerText.trim() == name).focus();
+            return colors().flatMap((color, at) => color == before[at] ? [] : [at]).join(' ') };
+        document.title = [new Set(before).size, marked('correlation_id'), marked('Acks'), marked('Frame')] }";
+    let frame = format!("<iframe width=1600 height=1000 srcdoc=\"{source}\"></iframe>");
+    let load = load_in_browser(|_| {
+        format!("<!DOCTYPE html><link rel=icon href=data:,><title></title><script>{script}</script>{frame}")
+    });
+    assert_eq!(between(&load.dom, "<title>", "</title>"), "5,8 9 10 11,16 17,0 1 2 3");
+    assert_eq!(load.other_requests, [""; 0]);
 }

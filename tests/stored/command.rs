@@ -114,6 +114,14 @@ fn an_extract_has_the_same_messages_and_records() {
 }
 
 #[test]
+fn json_for_encode_gives_the_same_bytes() {
+    assert_eq!(
+        stdout_of(&["encode", "tests/stored/0.9.0/encode.jsonl"]),
+        read("0.9.0/encode.hex")
+    );
+}
+
+#[test]
 fn the_report_of_an_extract_covers_all_of_it() {
     for release in RELEASES_WITH_EXTRACT {
         let report = kraft::report(extract_of(release)).expect("the extract should open");

@@ -1,6 +1,6 @@
 //! `kraftshark decode`: reads hex or raw bytes, and prints the messages in them.
 
-use std::io::{self, BufWriter, ErrorKind, IsTerminal, Read, Write};
+use std::io::{self, BufWriter, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -11,7 +11,7 @@ use kraft_protocol::util::limits;
 
 use crate::arguments::DecodeArguments;
 use crate::exit_status::{EXIT_INCOMPLETE, EXIT_PROBLEMS};
-use crate::export::Output;
+use crate::export::{Output, ignore_closed_pipe};
 use crate::files::is_stdin;
 use crate::messages::{open, print_message};
 use crate::paste::{self, Notation};
@@ -33,13 +33,13 @@ pub(crate) fn run(arguments: &DecodeArguments) -> io::Result<ExitCode> {
             "The input has no bytes to decode. Give hex, a file, or a pipe",
         ));
     }
-    let decoded = decoder.decode(&bytes);
-
-    if let Err(error) = print(&decoded, arguments.json)
-        && error.kind() != ErrorKind::BrokenPipe
-    {
-        return Err(error);
-    }
+    let decoded = if arguments.encodable {
+        print_encodable(&decoder, &bytes)?
+    } else {
+        let decoded = decoder.decode(&bytes);
+        ignore_closed_pipe(print(&decoded, arguments))?;
+        decoded
+    };
     Ok(match decoded.validity {
         Validity::Valid => ExitCode::SUCCESS,
         Validity::Incomplete => ExitCode::from(EXIT_INCOMPLETE),
@@ -69,14 +69,29 @@ fn configure_decoder(arguments: &DecodeArguments) -> io::Result<Decoder> {
     Ok(decoder)
 }
 
-fn print(decoded: &Decoded, as_json: bool) -> io::Result<()> {
+fn print(decoded: &Decoded, arguments: &DecodeArguments) -> io::Result<()> {
     let mut out = BufWriter::new(Output);
-    if as_json {
+    if arguments.json {
         decoded.write_json(&mut out)?;
+    } else if arguments.verbose {
+        write!(out, "{decoded:#}")?;
     } else {
         write!(out, "{decoded}")?;
     }
     out.flush()
+}
+
+/// Prints the JSON that `encode` reads, and the diagnostics on standard error.
+fn print_encodable(decoder: &Decoder, bytes: &[u8]) -> io::Result<Decoded> {
+    let mut json = Vec::new();
+    let decoded = decoder.write_encodable(bytes, &mut json)?;
+    ignore_closed_pipe(Output.write_all(&json))?;
+    for message in &decoded.messages {
+        for diagnostic in &message.diagnostics {
+            print_message(format_args!("{}: {diagnostic}", message.title()));
+        }
+    }
+    Ok(decoded)
 }
 
 fn read_inputs(inputs: &[PathBuf], notation: Option<Notation>) -> io::Result<Vec<u8>> {

@@ -40,6 +40,14 @@ fn output_error(error: io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("The output cannot be written: {error}"))
 }
 
+/// A reader that closes the pipe, such as `head`, has all that it wants.
+pub(crate) fn ignore_closed_pipe(result: io::Result<()>) -> io::Result<()> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
+        result => result,
+    }
+}
+
 /// The result of an export.
 pub(crate) struct ExportSummary {
     /// Whether any line was written.

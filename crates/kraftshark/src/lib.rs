@@ -1,5 +1,5 @@
 //! The command `kraftshark`, which prints the report or an export of captures, extracts connections from them, and
-//! decodes single messages.
+//! decodes, encodes and explains single messages.
 //!
 //! This crate owns the arguments, the exit statuses, progress and signals. It uses only what the library `kraft` exports, too.
 //! The executable is `src/bin/kraftshark.rs` of the root package, which calls [`main`].
@@ -12,7 +12,9 @@ mod capture;
 #[cfg(test)]
 mod completions;
 mod decode;
+mod encode;
 mod exit_status;
+mod explain;
 mod export;
 mod extract;
 mod files;
@@ -66,6 +68,8 @@ fn run(action: Action) -> io::Result<ExitCode> {
         Action::Extract(arguments) => extract::run(&arguments),
         Action::Capture(arguments) => run_capture(arguments),
         Action::Decode(arguments) => decode::run(&arguments),
+        Action::Encode(arguments) => encode::run(&arguments),
+        Action::Explain(arguments) => explain::run(&arguments),
     }
 }
 

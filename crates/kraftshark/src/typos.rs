@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Command, CommandFactory};
-use kraft_report::{Report, similar_names};
+use kraft_protocol::util::similar_names;
+use kraft_report::Report;
 
 use crate::arguments::CommandLine;
 
