@@ -1,7 +1,12 @@
-//! Encodes any message of the schema, in any version, with values that a test chooses.
+//! Fills any message of the schema, in any version, with values that a test chooses.
 
+use data_encoding::BASE64;
+use kraft_protocol::encode::{Json as BorrowedJson, encode_fields, write_unsigned_varint};
+use kraft_protocol::object_tree::field_name;
 use kraft_protocol::schema::{APIS, FieldSpec, FieldType, MessageSpec, header};
 use kraft_protocol::util::Direction;
+use serde_json::{Map, Value as Json, json};
+use uuid::Uuid;
 
 use super::wire::with_size_prefix;
 
@@ -9,19 +14,27 @@ use super::wire::with_size_prefix;
 /// empty string or empty bytes.
 pub type ValueChooser<'c> = dyn Fn(&'static FieldSpec) -> Option<Vec<u8>> + 'c;
 
+/// The tag of the unknown field.
+const UNKNOWN_TAG: u32 = 9999;
+
+/// Encodes the fields of a message from JSON.
+pub fn encode_json(message: &'static MessageSpec, version: i16, fields: &Json) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let result = encode_fields(message, version, &BorrowedJson::from(fields), &mut bytes);
+    result.unwrap_or_else(|error| panic!("{} v{version}: {error}", message.name()));
+    bytes
+}
+
 /// Encodes a message. Every array has one element, nothing is null, and all tagged fields are present. `unknown` is the
 /// value of an unknown tagged field that is added to each section.
 pub fn encode_message(message: &'static MessageSpec, version: i16, choose: &ValueChooser, unknown: &[u8]) -> Vec<u8> {
-    let flexible = message.flexible.contains(version);
-    let mut encoder = Encoder {
+    let filler = Filler {
+        message,
         version,
-        flexible,
         choose,
         unknown,
-        out: Vec::new(),
     };
-    encoder.fields(message.root.children());
-    encoder.out
+    encode_json(message, version, &filler.value(&message.root, 0))
 }
 
 /// Encodes a request or response with its size prefix and its header, like [`encode_message`]. The client id is `app`.
@@ -45,94 +58,55 @@ pub fn encode_pdu(
 }
 
 /// An unsigned varint.
-pub fn varint(mut value: u32) -> Vec<u8> {
-    let mut out = Vec::new();
-    while value > 0x7f {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-    out
+pub fn varint(value: u32) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    write_unsigned_varint(value.into(), &mut bytes);
+    bytes
 }
 
-/// The tag of the unknown field.
-const UNKNOWN: u32 = 9999;
-
-struct Encoder<'e> {
+struct Filler<'f> {
+    message: &'static MessageSpec,
     version: i16,
-    flexible: bool,
-    choose: &'e ValueChooser<'e>,
-    unknown: &'e [u8],
-    out: Vec<u8>,
+    choose: &'f ValueChooser<'f>,
+    unknown: &'f [u8],
 }
 
-impl Encoder<'_> {
-    fn fields(&mut self, fields: &'static [FieldSpec]) {
-        let present = fields.iter().filter(|field| field.versions.contains(self.version));
-        let (plain, mut tagged): (Vec<&FieldSpec>, Vec<&FieldSpec>) = present.partition(|field| field.tag.is_none());
-        tagged.sort_by_key(|field| field.tag);
-        for field in plain {
-            self.value(field);
+impl Filler<'_> {
+    fn value(&self, field: &'static FieldSpec, ord: u16) -> Json {
+        let chosen = || (self.choose)(field).unwrap_or_default();
+        let unsigned = || chosen().iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
+        match field.kind {
+            FieldType::Struct(_) => self.object(field, ord),
+            FieldType::Array(element) => json!([self.value(element, ord + 1)]),
+            FieldType::String | FieldType::Bytes | FieldType::Records => BASE64.encode(&chosen()).into(),
+            FieldType::Uuid => Uuid::from_slice(&chosen()).unwrap_or_default().to_string().into(),
+            FieldType::Bool => (unsigned() != 0).into(),
+            FieldType::Int8 => (unsigned() as i8).into(),
+            FieldType::Int16 => (unsigned() as i16).into(),
+            FieldType::Int32 => (unsigned() as i32).into(),
+            FieldType::Float64 => f64::from_bits(unsigned()).into(),
+            _ => (unsigned() as i64).into(),
         }
-        if !self.flexible {
-            return;
-        }
-        self.out.extend(varint(tagged.len() as u32 + 1));
-        for field in tagged {
-            let before = std::mem::take(&mut self.out);
-            self.value(field);
-            let value = std::mem::replace(&mut self.out, before);
-            self.tag(field.tag.unwrap_or_default(), &value);
-        }
-        self.tag(UNKNOWN, self.unknown);
     }
 
-    fn tag(&mut self, tag: u32, value: &[u8]) {
-        self.out
-            .extend([varint(tag), varint(value.len() as u32), value.to_vec()].concat());
-    }
-
-    fn value(&mut self, field: &'static FieldSpec) {
-        let width = match field.kind {
-            FieldType::Bool | FieldType::Int8 => 1,
-            FieldType::Int16 | FieldType::Uint16 => 2,
-            FieldType::Int32 | FieldType::Uint32 => 4,
-            FieldType::Int64 | FieldType::Float64 => 8,
-            FieldType::Uuid => 16,
-            FieldType::String | FieldType::Bytes | FieldType::Records => {
-                let value = (self.choose)(field).unwrap_or_default();
-                self.length(value.len(), matches!(field.kind, FieldType::String), field.classic);
-                return self.out.extend(value);
+    fn object(&self, parent: &'static FieldSpec, ord: u16) -> Json {
+        let mut object = Map::new();
+        for (ord, field) in parent.children_with_ords(ord) {
+            let kind = match field.kind {
+                FieldType::Array(element) => element.kind,
+                kind => kind,
+            };
+            let is_binary = matches!(kind, FieldType::String | FieldType::Bytes | FieldType::Records);
+            let name =
+                field_name(self.message.field_id(ord), field).to_owned() + if is_binary { "_base64" } else { "" };
+            if field.versions.contains(self.version) {
+                object.insert(name, self.value(field, ord));
             }
-            FieldType::Array(element) => {
-                self.length(1, false, false);
-                return self.value(element);
-            }
-            FieldType::Struct(fields) => {
-                if field.nullable.contains(self.version) {
-                    self.out.push(1);
-                }
-                return self.fields(fields);
-            }
-            FieldType::Crc
-            | FieldType::Uvarint
-            | FieldType::Varint
-            | FieldType::Varlong
-            | FieldType::Rest
-            | FieldType::Tags => {
-                panic!("{} has a type that Kafka's messages do not use", field.name)
-            }
-        };
-        self.out.extend((self.choose)(field).unwrap_or(vec![0; width]));
-    }
-
-    fn length(&mut self, length: usize, is_text: bool, is_classic: bool) {
-        if self.flexible && !is_classic {
-            self.out.extend(varint(length as u32 + 1));
-        } else if is_text {
-            self.out.extend((length as i16).to_be_bytes());
-        } else {
-            self.out.extend((length as i32).to_be_bytes());
         }
+        if self.message.flexible.contains(self.version) {
+            let unknown = json!([{"tag": UNKNOWN_TAG, "data_base64": BASE64.encode(self.unknown)}]);
+            object.insert("tagged_field".to_owned(), unknown);
+        }
+        object.into()
     }
 }

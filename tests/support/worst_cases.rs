@@ -671,14 +671,8 @@ fn sized(body: &[u8]) -> Vec<u8> {
     [&(body.len() as u32).to_be_bytes()[..], body].concat()
 }
 
-fn varint(mut value: usize) -> Vec<u8> {
-    let mut out = Vec::new();
-    while value > 0x7f {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-    out
+fn varint(value: usize) -> Vec<u8> {
+    super::encoder::varint(value as u32)
 }
 
 fn compact_string(bytes: &[u8]) -> Vec<u8> {
