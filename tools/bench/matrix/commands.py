@@ -1,7 +1,10 @@
 """The commands of which rows consist. A command only looks for its program and its input if its row is run."""
 
 import json
+import re
 import shlex
+import subprocess
+import tempfile
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
@@ -17,6 +20,7 @@ from .wireshark import Wireshark
 # The exit statuses of kraftshark that describe the capture, not a failure.
 HAS_PROBLEMS = 1
 IS_INCOMPLETE = 3
+INCOMPLETE_LINE = re.compile(rb'_hidden":true|"body":null|"truncated":true|"severity":"(error|warning)"')
 
 
 @dataclass(frozen=True)
@@ -49,6 +53,26 @@ def kraftshark(arguments: str = "") -> Command:
         return Invocation(words, good_statuses=statuses)
 
     return prepare
+
+
+def encode(arguments: str = "") -> Command:
+    """Encodes the lines that `messages` prints for the load, except those that lack a part of their message."""
+
+    def prepare(context: Context) -> Invocation:
+        program = str(context.build.kraftshark())
+        lines = Path(context.cleanup.enter_context(tempfile.TemporaryDirectory())) / "lines.jsonl"
+        with (
+            lines.open("wb") as file,
+            subprocess.Popen([program, "messages", context.load], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as messages,
+        ):
+            file.writelines(line for line in messages.stdout or [] if not INCOMPLETE_LINE.search(line))
+        return Invocation([program, "encode", *context.expand(arguments), str(lines)])
+
+    return prepare
+
+
+def explain(arguments: str) -> Command:
+    return lambda context: Invocation([str(context.build.kraftshark()), "explain", *context.expand(arguments)])
 
 
 def library(arguments: str) -> Command:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from . import peers
-from .commands import Command, built_in, kraftshark, library, on_load, sharkd, tool, tshark
+from .commands import Command, built_in, encode, explain, kraftshark, library, on_load, sharkd, tool, tshark
 from .framings import FRAMINGS
 from .loads import COMPRESSED, LARGE
 from .user_project import library_in_tests
@@ -87,6 +87,16 @@ def messages() -> Iterator[Row]:
     yield Row("json", "messages --topic", kraftshark("messages --topic AAAAAAAAAAAAAAAAAAAAAw"), REPORT)
     for arguments in ["decode", "decode --json"]:
         yield command_row("request", arguments, {})
+
+
+def encoding() -> Iterator[Row]:
+    printing = {"messages": kraftshark("messages")}
+    for load in ["broker", "crowd", "json", "binary", "tiny", "wide", "zstd"]:
+        yield Row(load, "encode", encode(), printing)
+    for load in ["json", "wide"]:
+        yield Row(load, "encode -w", encode("-w {out}"), printing)
+    for arguments in ["Fetch", "StreamsGroupDescribe --html", "StreamsGroupDescribe --json"]:
+        yield Row("small", f"explain {arguments}", explain(arguments))
 
 
 def records() -> Iterator[Row]:
@@ -226,6 +236,7 @@ ROWS = [
     *real_brokers(),
     *tls(),
     *messages(),
+    *encoding(),
     *records(),
     *selections(),
     *schemas(),
