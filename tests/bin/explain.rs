@@ -1,11 +1,12 @@
 //! Tests `kraftshark explain`, and the meanings in `decode --verbose`.
 
-use data_encoding::HEXLOWER;
 use expect_test::{expect, expect_file};
+use kraft_protocol::decode::crc::castagnoli;
 use kraft_protocol::encode::sample_message;
 use kraft_protocol::schema::{METADATA_RECORDS, find_api};
 use kraft_protocol::util::Direction;
 use kraft_testing::samples::{REQUEST, RESPONSE, request_tree, response_tree};
+use kraft_testing::wire::from_hex;
 use serde_json::{Value as Json, json};
 
 use crate::harness::command::run;
@@ -17,16 +18,10 @@ fn json_of(arguments: &[&str]) -> Json {
 
 #[test]
 fn each_api_version_has_the_bytes_that_kafkas_classes_write() {
-    /// The file has this in the place of a batch.
-    const BATCH: &str = "eeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeee";
-    let empty_batch = format!(
-        "{:016x}{:08x}{:08x}02{:08x}{:080x}",
-        0,
-        49,
-        0,
-        kraft_protocol::decode::crc::castagnoli(&[0; 40]),
-        0
-    );
+    // The file has other bytes in the place of a batch.
+    let placeholder = [0xee; 61];
+    let checksum = castagnoli(&[0; 40]).to_be_bytes();
+    let empty_batch = [&[0; 11][..], &[49, 0, 0, 0, 0, 2], &checksum, &[0; 40]].concat();
     let rows = Vec::from_iter(include_str!("../../captures/kafka/samples-4.4.tsv").lines());
     assert_eq!(rows.len(), 309);
     for row in rows {
@@ -36,11 +31,11 @@ fn each_api_version_has_the_bytes_that_kafkas_classes_write() {
         let api = find_api(name).expect("it is known");
         for (direction, expected) in [(Direction::Request, request), (Direction::Response, response)] {
             let bytes = sample_message(api, direction, version.parse().expect("it is a number")).expect("it is known");
-            assert_eq!(
-                HEXLOWER.encode(&bytes),
-                expected.replace(BATCH, &empty_batch),
-                "{name} v{version}"
-            );
+            let mut expected = from_hex(expected);
+            if let Some(at) = expected.array_windows().position(|bytes| *bytes == placeholder) {
+                expected[at..at + empty_batch.len()].copy_from_slice(&empty_batch);
+            }
+            assert_eq!(bytes, expected, "{name} v{version}");
         }
     }
 }
@@ -69,7 +64,7 @@ fn the_page_of_a_registration_has_the_bytes_and_the_offsets_of_the_specification
             );
         }
     }
-    expect_file!["../trees/explain-BrokerRegistration.txt"].assert_eq(&text);
+    expect_file!["pages/BrokerRegistration.txt"].assert_eq(&text);
 }
 
 #[test]
@@ -102,7 +97,8 @@ fn one_line_says_why_kafka_would_reject_an_instance() {
             .map(str::to_owned)
     };
     assert_eq!(rejection("BrokerRegistration"), None);
-    expect![[r#""#]].assert_eq(&rejection("Produce").expect("its batch is empty"));
+    expect!["Kafka would reject this request. Records: the batch has no records"]
+        .assert_eq(&rejection("Produce").expect("its batch is empty"));
 }
 
 #[test]
@@ -119,7 +115,14 @@ fn an_unknown_name_gets_the_closest_ones_and_an_unknown_version_the_range() {
         assert_eq!((outcome.status, &*outcome.stdout), (2, ""));
         outcome.stderr
     });
-    expect![[r#""#]].assert_eq(&errors.concat());
+    expect![[r#"
+        kraftshark: There is no API "Fetsh". Did you mean Fetch?
+        kraftshark: There is no API "TopicRecrod". Did you mean TopicRecord?
+        kraftshark: There is no API "999". kraftshark explain lists all
+        kraftshark: Fetch v99 is unknown. Use a version from 0 to 18
+        kraftshark: TopicRecord v-1 is unknown. Its only version is 0
+    "#]]
+    .assert_eq(&errors.concat());
 }
 
 #[test]

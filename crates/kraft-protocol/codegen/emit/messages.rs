@@ -16,7 +16,7 @@ use crate::types::{FieldStyle, FilterType, MessageKind, Primitive};
 pub(super) struct MessageEmitter {
     plain_names: naming::PlainNames,
     rules: RuleMatcher,
-    descriptions: Descriptions,
+    pub descriptions: Descriptions,
     /// The names of the current field and of those around it, outermost first.
     field_path: Vec<String>,
     /// The content of the module `parts`: statics for the fields of structs and the elements of arrays.
@@ -90,7 +90,6 @@ impl MessageEmitter {
         }
         emitter.rules.check_all_rules_used();
         emitter.filters.use_own_descriptions(&mut emitter.descriptions);
-        emitter.descriptions.check_all_used();
         emitter
     }
 

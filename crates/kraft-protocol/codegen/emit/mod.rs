@@ -88,5 +88,7 @@ pub(crate) fn tables(
     );
     emitter.filters.write(&mut out, generated);
     write_indexes(&mut out, messages);
+    // A missing message has a better error above.
+    emitter.descriptions.check_all_used();
     out
 }
