@@ -108,7 +108,7 @@ fn the_command_says_what_is_left_and_lists_the_users() {
     let (stderr, passwords) = extract_users("extract-users", &[]);
     expect![[r#"
         kraftshark: Records and credentials are overwritten, and names and addresses are made up. The file still has lengths, times, ports, short numbers, punctuation, and Kafka's own words.
-        kraftshark: These names have only generic words, and were not changed: "rdkafka".
+        kraftshark: These names have only generic words, and stay wherever they occur: "rdkafka".
     "#]]
     .assert_eq(&stderr);
     assert_eq!(passwords, 0);

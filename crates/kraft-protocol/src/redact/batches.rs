@@ -5,6 +5,7 @@ use super::codecs::compress_like;
 use super::copy::{CleanCopy, FILLER};
 use super::placeholders::{self, schema_prefix};
 use super::pseudonyms::{Pseudonyms, TextKind};
+use super::record_order::round_marker_time;
 use crate::bytes::{DecompressedBatches, WorkBudget};
 use crate::decode::compression::MAX_BATCH_SIZE;
 use crate::decode::records::layout::{ATTRIBUTES_AT, CRC_AT, LOG_OVERHEAD, MAGIC_AT, RECORDS_AT};
@@ -86,6 +87,9 @@ impl<'a> BatchCleaner<'a> {
             return;
         }
         batch.keep(ATTRIBUTES_AT..RECORDS_AT);
+        if header.is_control && header.is_transactional {
+            round_marker_time(batch);
+        }
 
         let mut records = batch.skip(RECORDS_AT);
         match header.codec() {

@@ -15,6 +15,7 @@ mod partitions;
 mod placeholders;
 mod pseudonyms;
 mod random;
+mod record_order;
 mod spelling;
 mod tokens;
 mod users;

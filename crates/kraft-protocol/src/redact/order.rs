@@ -1,10 +1,12 @@
 //! Sorts the lists of topics, partitions and groups. Kafka and its clients fill most of them from hash maps, so their order
 //! would confirm a guess of a name.
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 use super::copy::CleanCopy;
 use crate::bytes::{FieldNode, Tape, TapeNodes};
+use crate::schema::header::TAGGED_FIELDS;
 use crate::schema::messages::{
     CREATE_ACLS_REQUEST, FETCH_REQUEST, FETCH_RESPONSE, STREAMS_GROUP_DESCRIBE_RESPONSE,
     STREAMS_GROUP_HEARTBEAT_REQUEST,
@@ -38,6 +40,8 @@ struct Element {
     key: Range<usize>,
     /// The positions of the elements of its last sorted list, such as the partitions of a topic.
     parts: Vec<Range<usize>>,
+    /// Whether the count of that list takes one byte.
+    has_short_count: bool,
 }
 
 /// Sorts the lists in the clean copy of the message that was decoded onto `tape`. Call this last, because the positions on the
@@ -80,6 +84,10 @@ fn sort_list(copy: &mut CleanCopy, list: &FieldNode, decoded_end: usize) -> Vec<
             range: range_of(&node),
             key: range_of(&key.unwrap_or(node)),
             parts: sort_inside(copy, node.children(), decoded_end),
+            has_short_count: node
+                .children()
+                .fields()
+                .any(|field| field.value.is_none() && field.prefix == 1 && field.id != TAGGED_FIELDS),
         }
     }));
     if elements.len() < 2 {
@@ -88,28 +96,70 @@ fn sort_list(copy: &mut CleanCopy, list: &FieldNode, decoded_end: usize) -> Vec<
 
     let start = elements[0].range.start;
     let clean = &*copy.clean;
-    let key_of = |element: &Element| &clean[element.key.clone()];
-    elements.sort_by_key(|element| (key_of(element), element.parts.len(), &clean[element.range.clone()]));
-    let mut sorted = Vec::new();
-    let mut positions = Vec::new();
-    for run in elements.chunk_by(|one, other| key_of(one) == key_of(other)) {
-        let mut parts = Vec::from_iter(run.iter().flat_map(|it| &it.parts).map(|part| &clean[part.clone()]));
-        // A Fetch lists a topic again whenever another one came between two of its partitions.
-        if run.len() > 1 && [FETCH_REQUEST.id, FETCH_RESPONSE.id].contains(&list.id.message) {
-            parts.sort_unstable();
-        }
+    elements.sort_by_key(|element| {
+        (
+            &clean[element.key.clone()],
+            element.parts.len(),
+            &clean[element.range.clone()],
+        )
+    });
+    let sorted = if [FETCH_REQUEST.id, FETCH_RESPONSE.id].contains(&list.id.message) {
+        merge_topics(&elements, clean)
+    } else {
+        Vec::from_iter(elements.iter().map(|element| Cow::from(&clean[element.range.clone()])))
+    };
+
+    let mut end = start;
+    let positions = Vec::from_iter(sorted.iter().map(|bytes| {
+        end += bytes.len();
+        end - bytes.len()..end
+    }));
+    let bytes = sorted.concat();
+    copy.put(start, &bytes);
+    positions
+}
+
+/// A Fetch lists a topic again whenever another one came between two of its partitions. So this moves the partitions of a
+/// topic into as few of its sorted `entries` as possible. The empty ones keep the size of the message, and name the first topic.
+fn merge_topics<'c>(entries: &[Element], clean: &'c [u8]) -> Vec<Cow<'c, [u8]>> {
+    /// A higher count would take another byte.
+    const MAX_SHORT_COUNT: usize = 126;
+
+    let key_of = |entry: &Element| &clean[entry.key.clone()];
+    let first_key = key_of(&entries[0]);
+    let mut merged = Vec::new();
+    let mut emptied = Vec::new();
+    for run in entries.chunk_by(|one, other| key_of(one) == key_of(other)) {
+        let mut parts = Vec::from_iter(
+            run.iter()
+                .flat_map(|entry| &entry.parts)
+                .map(|part| &clean[part.clone()]),
+        );
+        parts.sort_unstable();
         let mut parts = parts.into_iter();
-        for element in run {
-            let at = start + sorted.len();
-            let end = element.range.end;
-            let parts_start = element.parts.first().map_or(end, |part| part.start);
-            let parts_end = element.parts.last().map_or(end, |part| part.end);
-            sorted.extend_from_slice(&clean[element.range.start..parts_start]);
-            sorted.extend(parts.by_ref().take(element.parts.len()).flatten());
-            sorted.extend_from_slice(&clean[parts_end..end]);
-            positions.push(at..start + sorted.len());
+        let movable = run.iter().filter(|entry| entry.has_short_count);
+        let mut movable: usize = movable.map(|entry| entry.parts.len()).sum();
+        for entry in run {
+            let (Some(first), Some(last), 2..) = (entry.parts.first(), entry.parts.last(), run.len()) else {
+                merged.push(clean[entry.range.clone()].into());
+                continue;
+            };
+            let mut bytes = clean[entry.range.start..first.start].to_vec();
+            let mut count = entry.parts.len();
+            if let (true, Some(count_byte)) = (entry.has_short_count, bytes.last_mut()) {
+                count = movable.min(MAX_SHORT_COUNT);
+                movable -= count;
+                *count_byte = count as u8 + 1;
+            }
+            bytes.extend(parts.by_ref().take(count).flatten());
+            bytes.extend_from_slice(&clean[last.end..entry.range.end]);
+            if count == 0 && entry.key.len() == first_key.len() {
+                bytes[entry.key.start - entry.range.start..][..first_key.len()].copy_from_slice(first_key);
+            }
+            let list = if count == 0 { &mut emptied } else { &mut merged };
+            list.push(bytes.into());
         }
     }
-    copy.put(start, &sorted);
-    positions
+    merged.extend(emptied);
+    merged
 }

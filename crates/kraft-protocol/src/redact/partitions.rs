@@ -2,20 +2,21 @@
 //! transactional id, and the times of those writes would link it to a made-up name.
 //!
 //! The messages that describe the replicas of all partitions keep their numbers, because their order would reveal the new ones.
-//! So only partitions with the same replicas trade places.
+//! So partitions that the analysis knows to have different replicas do not trade places, and the diagnosis stays the same.
 
 use foldhash::HashMap;
 
 use super::copy::CleanCopy;
 use super::random::Random;
-use crate::bytes::{FieldNode, FieldValue, Tape, TapeNodes};
+use super::record_order::sort_records;
+use crate::bytes::{ByteRange, FieldNode, FieldValue, Tape, TapeNodes};
 use crate::schema::messages::{
     ALTER_PARTITION_REASSIGNMENTS_REQUEST, ALTER_PARTITION_REQUEST, ALTER_REPLICA_LOG_DIRS_REQUEST,
     ASSIGN_REPLICAS_TO_DIRS_REQUEST, CONTROLLED_SHUTDOWN_REQUEST, CREATE_TOPICS_REQUEST,
     DESCRIBE_TOPIC_PARTITIONS_REQUEST, ELECT_LEADERS_REQUEST, ENVELOPE_REQUEST, LEADER_AND_ISR_REQUEST,
     LIST_PARTITION_REASSIGNMENTS_REQUEST, METADATA_REQUEST, STOP_REPLICA_REQUEST, UPDATE_METADATA_REQUEST,
 };
-use crate::schema::{CoordinatorTopic, FilterId};
+use crate::schema::{CoordinatorTopic, FilterId, holds_records};
 
 /// The APIs that describe or change the replicas of partitions, like the metadata log.
 const DESCRIBING_APIS: [i16; 14] = [
@@ -73,7 +74,7 @@ impl PartitionShuffle {
         }
     }
 
-    /// Renumbers the partitions in the clean copy of a message of this API.
+    /// Renumbers the partitions in the clean copy of a message of this API, and sorts their records.
     pub fn renumber(&mut self, copy: &mut CleanCopy, tape: &Tape, api: i16) {
         if !DESCRIBING_APIS.contains(&api) {
             self.renumber_topics(copy, tape.nodes(copy.source));
@@ -120,6 +121,12 @@ impl PartitionShuffle {
             };
             let new = self.number_of(topic, old as i32);
             copy.put(range.at as usize, &new.to_be_bytes());
+            if element.value.is_none()
+                && let Some(records) = element.children().fields().find(|field| holds_records(field.id))
+            {
+                let ByteRange { at, len } = records.payload_range();
+                sort_records(copy.part(at as usize..at as usize + len as usize).clean);
+            }
         }
     }
 

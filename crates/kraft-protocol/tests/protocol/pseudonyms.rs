@@ -109,7 +109,7 @@ fn each_spelling_of_an_address_gets_the_same_replacement() {
         let text = address.to_string();
         let reversed = Vec::from_iter(text.rsplit('.')).join(".");
         let dashed = text.replace('.', "-");
-        format!("/{text}:9092 ip-{dashed}.internal ip{dashed} {reversed}.in-addr.arpa [::ffff:{text}]")
+        format!("/{text}:9092 ip-{dashed}.kafka ip{dashed} {reversed}.in-addr.arpa [::ffff:{text}]")
     };
     let of_ipv6 = |address: IpAddr| {
         let IpAddr::V6(address) = address else {

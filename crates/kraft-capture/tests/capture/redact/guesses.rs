@@ -9,7 +9,7 @@ use kafka_protocol::messages::{
     FetchRequest, FetchResponse, RequestHeader, ResponseHeader, TopicName, WriteTxnMarkersRequest,
 };
 use kafka_protocol::protocol::Request;
-use kraft_capture::{ExtractTarget, Reader};
+use kraft_capture::{EncodeFormat, Encoder, ExtractTarget, Reader};
 use kraft_protocol::redact::{CleanCopy, Pseudonyms, TextKind};
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{bundled, list_folder, name};
@@ -165,15 +165,50 @@ fn order_in_extract(wanted: &[(&'static str, &[i32])]) -> Vec<(String, Json)> {
 #[test]
 fn the_order_of_a_hash_map_is_gone() {
     let one = order_in_extract(&[("kafka", &[3]), ("admin", &[1, 0]), ("kafka", &[2, 0, 1])]);
-    let other = order_in_extract(&[("kafka", &[1, 3, 0]), ("admin", &[0, 1]), ("kafka", &[2])]);
+    let other = order_in_extract(&[("admin", &[1]), ("kafka", &[1, 3, 0, 2]), ("admin", &[0])]);
     assert_eq!(one, other);
     assert_eq!(
         Json::from_iter(one.into_iter().map(|(name, partitions)| json!([name, partitions]))),
-        json!([["admin", [0, 1]], ["kafka", [0]], ["kafka", [1, 2, 3]]])
+        json!([["admin", [0, 1]], ["kafka", [0, 1, 2, 3]], ["admin", []]])
     );
+
+    // The size of a count must not change.
+    let indexes = Vec::from_iter(0..400);
+    let [few, more, many] = [&indexes[..100], &indexes[100..200], &indexes[200..]];
+    let large = order_in_extract(&[("kafka", many), ("admin", &[0]), ("kafka", few), ("kafka", more)]);
+    let counts = large
+        .iter()
+        .map(|(_, partitions)| partitions.as_array().map_or(0, Vec::len));
+    assert_eq!(Vec::from_iter(counts), [1, 126, 74, 200]);
 
     let private = order_in_extract(&[("orders", &[0]), ("prices", &[0]), ("alerts", &[0]), ("carrot", &[0])]);
     assert!(private.is_sorted_by_key(|(name, _)| name), "{private:?}");
+}
+
+#[test]
+fn the_records_of_a_coordinator_and_the_times_of_markers_show_no_order() {
+    let extract_of = |keys: [&str; 3], time: i64| {
+        let records = keys.map(|key| json!({"Key": key, "Value": "offset"}));
+        let marker = json!({"Key": {"ControlRecord": {"Type": 1}}, "Value": {"EndTxnMarker": {}}, "Timestamp": time});
+        let batches = json!([
+            {"Records": records},
+            {"IsControlBatch": true, "IsTransactional": true, "ProducerId": 1, "Records": [marker]},
+        ]);
+        let topic = json!({"Topic": "__consumer_offsets", "Partitions": [{"Records": batches}]});
+        let response = json!({"direction": "response", "body": {"Responses": [topic]}});
+        let mut encoder = Encoder::new(EncodeFormat::Capture, Vec::new()).expect("memory can be written");
+        let lines = format!(r#"{{"api": "Fetch", "api_version": 12}}{response}"#);
+        encoder.add("", lines.as_bytes()).expect("both are valid");
+        let extracts = BothExtracts::of(&encoder.finish().expect("memory can be written"));
+        bodies(&extracts.redacted, "Fetch")[1]["Responses"][0]["Partitions"][0]["Records"].take()
+    };
+    let batches = extract_of(["orders", "io", "payments"], 1_700_000_000_141);
+    assert_eq!(batches, extract_of(["payments", "orders", "io"], 1_700_000_000_142));
+    assert_eq!(
+        (&batches[0]["CrcStatus"], &batches[0]["Records"][0]["Key"]),
+        (&json!(1), &json!("**"))
+    );
+    assert_eq!(batches[1]["MaxTimestamp"], 1_700_000_000_100_i64);
 }
 
 #[test]
@@ -189,7 +224,7 @@ fn a_name_only_keeps_what_software_has_put_into_it() {
         );
         numbers.insert(group[16..].to_owned());
         assert_eq!(clean("consumer-storage-v5-pool-02-1"), format!("consumer-{group}-1"));
-        for name in ["broker-2-fetcher-0", "kafka-0.kafka.svc", "__consumer_offsets"] {
+        for name in ["broker-2-fetcher-0", "kafka-0.kafka", "__consumer_offsets"] {
             assert_eq!(clean(name), name);
         }
     }

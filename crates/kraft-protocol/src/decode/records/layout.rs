@@ -13,8 +13,8 @@ pub(crate) const CRC_AT: usize = 17;
 /// The checksummed bytes start with the attributes.
 pub(crate) const ATTRIBUTES_AT: usize = 21;
 pub(super) const LAST_OFFSET_DELTA_AT: usize = 23;
-pub(super) const BASE_TIMESTAMP_AT: usize = 27;
-pub(super) const MAX_TIMESTAMP_AT: usize = 35;
+pub(crate) const BASE_TIMESTAMP_AT: usize = 27;
+pub(crate) const MAX_TIMESTAMP_AT: usize = 35;
 pub(super) const PRODUCER_ID_AT: usize = 43;
 pub(super) const BASE_SEQUENCE_AT: usize = 53;
 pub(super) const RECORD_COUNT_AT: usize = 57;
