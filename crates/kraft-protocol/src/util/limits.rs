@@ -64,7 +64,7 @@ limits! {
         REQUESTS_IN_FLIGHT: usize = 50_000, Count,
             "requests without a response, on connections that have more than eight", "the oldest are evicted";
         // Each consumer behind a proxy waits in a Fetch request.
-        PROXIED_REQUESTS: usize = 20_000, Count,
+        PROXIED_REQUESTS: usize = 12_000, Count,
             "the requests that wait at a proxy whose two legs are captured, of which 64 may be identical",
             "the others may count twice";
         // The dump of Kafka's largest request by `xxd` fits.
