@@ -58,7 +58,8 @@ fn encode_all(inputs: &[PathBuf], format: EncodeFormat, out: impl Write) -> io::
 /// Returns the name of an input for errors, and its content. `number` is the position of its argument.
 fn open_input(input: &Path, number: usize) -> io::Result<(String, Box<dyn Read>)> {
     let text = input.to_string_lossy();
-    if text.trim_start().starts_with(['{', '[']) && !input.exists() {
+    // An error would quote the name of a file, but JSON may have a password.
+    if text.contains('{') && !input.exists() {
         let json = input.as_os_str().as_encoded_bytes().to_vec();
         return Ok((format!("Argument {number}"), Box::new(io::Cursor::new(json))));
     }

@@ -19,7 +19,7 @@ const CONTROLLER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 
 const START: Duration = Duration::from_secs(1_767_225_600);
 /// The time between a line without one and the line before it.
 const STEP: Duration = Duration::from_millis(1);
-/// The number of requests that are remembered for a connection. Those with `acks=0` never get a response.
+/// The number of requests that are remembered for a connection.
 const MAX_PENDING: usize = 10_000;
 
 /// The client and the server of a connection.
@@ -40,11 +40,17 @@ struct Request {
     correlation_id: i32,
 }
 
+#[derive(Default)]
+struct Conversation {
+    /// The requests without a response, oldest first.
+    pending: VecDeque<Request>,
+    next_correlation_id: i32,
+}
+
 /// The state of all connections.
 #[derive(Default)]
 pub(super) struct Conversations {
-    /// The requests without a response, oldest first.
-    pending: HashMap<Endpoints, VecDeque<Request>>,
+    all: HashMap<Endpoints, Conversation>,
     /// The connection of the latest request.
     latest: Option<Endpoints>,
     time: Option<Duration>,
@@ -54,7 +60,7 @@ impl Conversations {
     /// Gives a response what it omits from its request. For a capture, that request has to exist, and to fit.
     pub(super) fn place(&mut self, message: &mut MessageJson, is_capture: bool) -> Result<Route, EncodeError> {
         let endpoints = match message.direction {
-            Direction::Request => self.add_request(message),
+            Direction::Request => self.add_request(message, is_capture),
             Direction::Response => self.answer(message, is_capture)?,
         };
         if is_capture && (endpoints[0].is_ipv4() != endpoints[1].is_ipv4() || endpoints[0] == endpoints[1]) {
@@ -69,21 +75,33 @@ impl Conversations {
         })
     }
 
-    fn add_request(&mut self, message: &MessageJson) -> Endpoints {
+    fn add_request(&mut self, message: &mut MessageJson, is_capture: bool) -> Endpoints {
         let is_for_controller = message
             .api
             .is_some_and(|api| CONTROLLER_APIS.contains(&api.request.key));
         let server = if is_for_controller { CONTROLLER } else { BROKER };
         let endpoints = [message.source.unwrap_or(CLIENT), message.destination.unwrap_or(server)];
-        let pending = self.pending.entry(endpoints).or_default();
-        if pending.len() == MAX_PENDING {
-            pending.pop_front();
+        let conversation = self.all.entry(endpoints).or_default();
+        // Wireshark's built-in dissector pairs the messages of a connection by their ids alone.
+        let default_id = if is_capture {
+            conversation.next_correlation_id
+        } else {
+            0
+        };
+        let correlation_id = *message.correlation_id.get_or_insert(default_id);
+        conversation.next_correlation_id = correlation_id.wrapping_add(1);
+        if conversation.pending.len() == MAX_PENDING {
+            conversation.pending.pop_front();
         }
-        pending.extend(message.api.map(|api| Request {
-            api,
-            version: message.version.unwrap_or(api.versions().last),
-            correlation_id: message.correlation_id.unwrap_or(0),
-        }));
+        if let Some(api) = message.api
+            && !(is_capture && message.is_one_way())
+        {
+            conversation.pending.push_back(Request {
+                api,
+                version: message.version.unwrap_or(api.versions().last),
+                correlation_id,
+            });
+        }
         self.latest = Some(endpoints);
         endpoints
     }
@@ -109,8 +127,8 @@ impl Conversations {
         }
         if is_capture {
             return Err(EncodeError::new(
-                "is a response, but no request with its addresses, its API and its correlation id is waiting. Add that request, \
-                 or drop the line",
+                "is a response, but no request with its addresses, its API and its correlation id waits for one. Produce only \
+                 does with Acks other than 0. Add that request, or drop the line; docs/messages.md shows how to drop all such lines",
             ));
         }
         Ok(defaults[0])
@@ -118,7 +136,7 @@ impl Conversations {
 
     /// Removes the oldest request that fits a response. A server responds in order, so those before it will get no response.
     fn take_request(&mut self, endpoints: Endpoints, response: &MessageJson) -> Option<Request> {
-        let pending = self.pending.get_mut(&endpoints)?;
+        let pending = &mut self.all.get_mut(&endpoints)?.pending;
         let index = pending.iter().position(|request| {
             response.api.is_none_or(|api| api == request.api)
                 && response.correlation_id.is_none_or(|id| id == request.correlation_id)

@@ -127,8 +127,10 @@ impl Encoder<'_> {
                     base64: None,
                 }
             };
-            if field.spec.names == ValueNames::TopicIds {
-                object.ignore(&["topic_name"]);
+            if field.spec.names == ValueNames::TopicIds && object.take("topic_name").is_some() && given.is_omitted() {
+                let text =
+                    format!("only describes {name}, which is missing. Give that id, or use a version with names");
+                return Err(EncodeError::of_key("topic_name", text));
             }
             if field.spec.tag.is_some() && given.is_omitted() {
                 continue;

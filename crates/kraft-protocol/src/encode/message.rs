@@ -11,7 +11,8 @@ use super::error::{EncodeError, ErrorPath, Result};
 use super::header::{API_KEY, API_VERSION, CLIENT_ID, CORRELATION_ID, HeaderDefaults, header_int, header_value};
 use super::object::{Object, agree, read_base64, read_int, read_str};
 use crate::decode::crc;
-use crate::schema::values::ValueNames;
+use crate::schema::messages::PRODUCE_REQUEST;
+use crate::schema::values::{self, ValueNames};
 use crate::schema::{Api, MessageSpec, error_codes, find_api};
 use crate::util::Direction;
 
@@ -159,8 +160,23 @@ impl<'a> MessageJson<'a> {
             body,
             original: object.take("original"),
         };
+        if let Some(key) = object
+            .first_left()
+            .filter(|key| api.is_some_and(|api| has_field(api.message(direction), key)))
+        {
+            return Err(EncodeError::of_key(key, "belongs into body"));
+        }
         object.finish(&KEYS)?;
         Ok(message)
+    }
+
+    /// Whether this is a Produce request with `acks=0`, which gets no response.
+    pub fn is_one_way(&self) -> bool {
+        let acks = self.body.and_then(Json::as_object).and_then(|body| body.get("Acks"));
+        let number = acks.map_or(Ok(0), |acks| {
+            read_int::<i16>(acks, ValueNames::Enumeration(values::ACKS))
+        });
+        self.api.is_some_and(|api| *api.request == PRODUCE_REQUEST) && number == Ok(0)
     }
 
     /// Appends the message with its size prefix.
@@ -222,6 +238,10 @@ impl<'a> MessageJson<'a> {
             error == Some(UNSUPPORTED_VERSION) && !body.keys().any(|key| is_added_later(api.response, key, oldest));
         self.layout_version.unwrap_or(if is_refusal { oldest } else { version })
     }
+}
+
+fn has_field(message: &MessageSpec, name: &str) -> bool {
+    message.root.children().iter().any(|field| field.name == name)
 }
 
 fn is_added_later(message: &MessageSpec, name: &str, version: i16) -> bool {

@@ -66,7 +66,7 @@ fn handle_complete(
         let line = first_line + count_lines(&bytes[..error.valid_up_to()]);
         error_in(
             line,
-            "the text is not UTF-8. Save it as UTF-8, or use a key that ends in _base64 for bytes",
+            "this is no text in UTF-8. Save JSON as UTF-8. For a capture, use: kraftshark messages FILE | kraftshark encode",
         )
     })?;
 

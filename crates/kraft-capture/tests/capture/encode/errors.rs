@@ -22,7 +22,25 @@ fn errors_of(lines: &[&str]) -> String {
 
 #[test]
 fn a_wrong_field_is_named_with_its_path() {
-    expect![[r#""#]].assert_eq(&errors_of(&[
+    expect![[r#"
+        The JSON, line 1: body.Rak: is unknown. Did you mean Rack?
+        The JSON, line 1: body.LogDirs: is not in version 1. Versions with it: 2+
+        The JSON, line 1: body.Listeners[1].Port: is 70000, but must be an integer from 0 to 65535
+        The JSON, line 1: body.BrokerId: is a string, but must be a number
+        The JSON, line 1: body.BrokerId: is 1.5, but must be an integer from -2147483648 to 2147483647
+        The JSON, line 1: body.BrokerId: is there twice
+        The JSON, line 1: body.ClusterId: must not be null in version 4
+        The JSON, line 1: body.LogDirs[0]: is no UUID. Write it as MkU3OEVBNTcwNTJENDM2Qg or as 32453738-4541-3537-3035-324434333642
+        The JSON, line 1: body.Listeners[0].SecurityProtocol: must be a number, or a name such as "SASL_SSL"
+        The JSON, line 1: Rack: belongs into body
+        The JSON, line 1: api: There is no API "BrokerRegistraton". Did you mean BrokerRegistration or ControllerRegistration?
+        The JSON, line 1: api_version: BrokerRegistration v9 is unknown. Use a version from 0 to 4
+        The JSON, line 1: body.tagged_field: is not in version 0. Versions with it: 4+
+        The JSON, line 1: body.TopicData[0].PartitionData[0].Records[0].Records[0].Value: is an object, but none of Kafka's own records. To send JSON, put it into a string
+        The JSON, line 1: api: is missing. kraftshark explain lists all APIs
+        The JSON, line 1: body.Topics[0].topic_name: only describes TopicId, which is missing. Give that id, or use a version with names
+        The JSON, line 1: apiVersion: is unknown. Did you mean api_version?
+    "#]].assert_eq(&errors_of(&[
         r#"{"api": "BrokerRegistration", "body": {"Rak": "a"}}"#,
         r#"{"api": "BrokerRegistration", "api_version": 1, "body": {"LogDirs": []}}"#,
         r#"{"api": "BrokerRegistration", "body": {"Listeners": [{}, {"Port": 70000}]}}"#,
@@ -38,12 +56,26 @@ fn a_wrong_field_is_named_with_its_path() {
         r#"{"api": "Heartbeat", "api_version": 0, "body": {"tagged_field": [{"tag": 1}]}}"#,
         r#"{"api": "Produce", "body": {"TopicData": [{"PartitionData": [{"Records": [{"Records": [{"Value": {"id": 1}}]}]}]}]}}"#,
         r#"{"body": {}}"#,
+        r#"{"api": "Fetch", "body": {"Topics": [{"topic_name": "orders"}]}}"#,
+        r#"{"api": "Fetch", "apiVersion": 4}"#,
     ]));
 }
 
 #[test]
 fn input_that_is_no_list_of_messages_is_named_with_its_line() {
-    expect![[r#""#]].assert_eq(&errors_of(&[
+    expect![[r#"
+        The input has no message to encode
+        The JSON, line 3: body: is an array, but must be an object
+        The JSON, line 3: this is no JSON: expected `,` or `}` in column 1. The message begins in line 2
+        The JSON, line 2: the message that begins here has no end
+        The JSON, line 1: this is no JSON: key must be a string in column 2
+        The JSON, line 1: this is an array. Give one object after the other, as jq '.[]' prints them
+        The JSON, line 2: the message is a number, but must be an object
+        The JSON, line 1: the message is a response, but no request with its addresses, its API and its correlation id waits for one. Produce only does with Acks other than 0. Add that request, or drop the line; docs/messages.md shows how to drop all such lines
+        The JSON, line 1: api_version: is 0, but the request is Heartbeat v4
+        The JSON, line 1: the message is a response, but no request with its addresses, its API and its correlation id waits for one. Produce only does with Acks other than 0. Add that request, or drop the line; docs/messages.md shows how to drop all such lines
+        The JSON, line 1: the message needs a source and a destination that differ, and are both IPv4 or both IPv6
+    "#]].assert_eq(&errors_of(&[
         "",
         "{\"api\": \"Heartbeat\"}\n\n{\n  \"api\": \"Heartbeat\",\n  \"body\": []\n}\n",
         "{\"api\": \"Heartbeat\"}\n{\"api\": \"Heartbeat\"\n{\"api\": \"Heartbeat\"}\n",
@@ -53,6 +85,7 @@ fn input_that_is_no_list_of_messages_is_named_with_its_line() {
         "{\"api\": 3}\n7",
         r#"{"api": "Heartbeat", "direction": "response"}"#,
         r#"{"api": "Heartbeat"} {"direction": "response", "api_version": 0}"#,
+        r#"{"api": "Produce"} {"direction": "response"}"#,
         r#"{"api": "Heartbeat", "source": "[::1]:4000"}"#,
     ]));
 }
@@ -89,7 +122,16 @@ fn two_keys_for_one_value_must_agree() {
         error_after_edit(&response, &format!("{BATCH}/Records/0/Offset"), json!(5)),
         error_of(r#"{"api": "Heartbeat", "body": {"GroupId": "edited", "GroupId_base64": "/w=="}}"#),
     ];
-    expect![[r#""#]].assert_eq(&errors.concat());
+    expect![[r#"
+        The JSON, line 1: client_id: disagrees with header.client_id. Change both, or remove one of them
+        The JSON, line 1: api_version: disagrees with header.request_api_version. Change both, or remove one of them
+        The JSON, line 1: api: disagrees with api_key. Change both, or remove one of them
+        The JSON, line 1: body.Responses[0].Partitions[0].Records[0].Compression: disagrees with Attributes. Change both, or remove one of them
+        The JSON, line 1: body.Responses[0].Partitions[0].Records[0].IsTransactional: disagrees with Attributes. Change both, or remove one of them
+        The JSON, line 1: body.Responses[0].Partitions[0].Records[0].Records[0].Timestamp: disagrees with BaseTimestamp and TimestampDelta. Change both, or remove one of them
+        The JSON, line 1: body.Responses[0].Partitions[0].Records[0].Records[0].Offset: disagrees with BaseOffset and OffsetDelta. Change both, or remove one of them
+        The JSON, line 1: body.GroupId: disagrees with its key that ends in _base64. Remove one of them
+    "#]].assert_eq(&errors.concat());
 }
 
 #[test]
@@ -104,7 +146,10 @@ fn bytes_that_are_copied_cannot_be_edited_through_their_fields() {
         error_after_edit(&cut, "/body/Responses/0/Partitions/0/Records/0/BaseOffset", json!(77)),
         error_after_edit(&trailing, "/body/BrokerId", json!(77)),
     ];
-    expect![[r#""#]].assert_eq(&errors.concat());
+    expect![[r#"
+        The JSON, line 1: body.Responses[0].Partitions[0].Records[0].Cut_base64: disagrees with the other keys of its batch. A cut batch cannot be edited, but it can be removed
+        The JSON, line 1: original: has other values than the fields. Remove this key to encode the fields in the usual way
+    "#]].assert_eq(&errors.concat());
 }
 
 #[test]
@@ -117,5 +162,10 @@ fn what_is_hidden_or_missing_is_never_written() {
         line_with("../tests/captures/snap-length-fetch.pcap.gz", "\"truncated\":true"),
     ];
     let errors = lines.map(|line| format!("{}\n", encode(&line.to_string()).expect_err("it is not whole")));
-    expect![[r#""#]].assert_eq(&errors.concat());
+    expect![[r#"
+        The JSON, line 1: body.AuthBytes_hidden: stands for a hidden value. Replace this key with AuthBytes or AuthBytes_base64, or drop the line
+        The JSON, line 1: faults: has wrong_crc, which the fields may not reproduce. Remove this key to encode the fields that the line has, or drop the line
+        The JSON, line 1: body: is null, because the message was not decoded, or is a SASL token. Drop the line
+        The JSON, line 1: truncated: says that a part of the message is missing. Remove this key to encode the fields that the line has, or drop the line
+    "#]].assert_eq(&errors.concat());
 }

@@ -99,7 +99,12 @@ fn each_message_that_kafkas_classes_have_written_gives_the_same_bytes() {
         let counts = round_trip(&in_repository(format!("captures/kafka/{name}.pcap")));
         format!("{name}: {counts:?}\n")
     });
-    expect_test::expect![[r#""#]].assert_eq(&results.concat());
+    expect_test::expect![[r#"
+        all-4.4: Counts { identical: 1185, compressed: 0, refused: 51 }
+        old-3.9: Counts { identical: 221, compressed: 0, refused: 11 }
+        log-4.4: Counts { identical: 202, compressed: 0, refused: 78 }
+    "#]]
+    .assert_eq(&results.concat());
 }
 
 /// The number of messages that give identical bytes.

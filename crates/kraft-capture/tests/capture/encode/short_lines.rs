@@ -121,7 +121,7 @@ fn a_capture_has_a_connection_for_each_pair_of_addresses_and_nothing_unread() {
         {"direction": "response", "api": "ApiVersions"}
         {"direction": "response", "api": "BrokerHeartbeat"}
         {"api": "Metadata", "source": "[fd00::1]:4000", "destination": "[fd00::2]:19092", "correlation_id": 5}
-        {"api": "Metadata", "source": "[fd00::1]:4000", "destination": "[fd00::2]:19092", "correlation_id": 6}
+        {"api": "Metadata", "source": "[fd00::1]:4000", "destination": "[fd00::2]:19092"}
         {"direction": "response"}
         {"direction": "response"}"#;
     let capture = capture_of(lines).expect("all are valid");
@@ -131,7 +131,17 @@ fn a_capture_has_a_connection_for_each_pair_of_addresses_and_nothing_unread() {
             line["time"], line["source"], line["api"], line["header"]["correlation_id"]
         )
     };
-    expect_test::expect![[r#""#]].assert_eq(&String::from_iter(lines_in(&capture).iter().map(summary)));
+    expect_test::expect![[r#"
+        "2026-01-01T00:00:00Z" "192.0.2.1:50000" "ApiVersions" 0
+        "2026-05-01T10:00:00.000000123Z" "192.0.2.1:50000" "BrokerHeartbeat" 0
+        "2026-05-01T10:00:00.001000123Z" "192.0.2.2:9092" "ApiVersions" 0
+        "2026-05-01T10:00:00.002000123Z" "192.0.2.3:9093" "BrokerHeartbeat" 0
+        "2026-05-01T10:00:00.003000123Z" "[fd00::1]:4000" "Metadata" 5
+        "2026-05-01T10:00:00.004000123Z" "[fd00::1]:4000" "Metadata" 6
+        "2026-05-01T10:00:00.005000123Z" "[fd00::2]:19092" "Metadata" 5
+        "2026-05-01T10:00:00.006000123Z" "[fd00::2]:19092" "Metadata" 6
+    "#]]
+    .assert_eq(&String::from_iter(lines_in(&capture).iter().map(summary)));
     assert_eq!(report_from(&capture[..]).expect("it is a capture").not_read, []);
 }
 
@@ -153,7 +163,7 @@ fn files_with_a_byte_order_mark_give_the_same_bytes() {
 fn a_request_without_a_client_id_keeps_none_although_its_line_has_that_of_the_connection() {
     let lines = [
         json!({"api": "Heartbeat", "client_id": "app"}),
-        json!({"api": "Heartbeat", "client_id": null}),
+        json!({"api": "Heartbeat", "correlation_id": 1, "client_id": null}),
     ];
     let printed = lines_in(&capture_of(&format!("{}{}", lines[0], lines[1])).expect("both are valid"));
     assert_eq!(printed[1]["client_id"], "app");
