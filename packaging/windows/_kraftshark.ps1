@@ -12,7 +12,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             $element = $commandElements[$i]
             if ($element -isnot [StringConstantExpressionAst] -or
                 $element.StringConstantType -ne [StringConstantType]::BareWord -or
-                $element.Value -notin @('report', 'records', 'messages', 'baseline', 'extract', 'capture', 'decode', 'help') -or
+                $element.Value -notin @('report', 'records', 'messages', 'baseline', 'extract', 'capture', 'decode', 'encode', 'explain', 'help') -or
                 $element.Value -eq $wordToComplete) {
                 break
         }
@@ -56,6 +56,8 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('extract', 'extract', [CompletionResultType]::ParameterValue, 'Write a capture without records, credentials, real names and addresses')
             [CompletionResult]::new('capture', 'capture', [CompletionResultType]::ParameterValue, 'Capture the traffic and TLS keys of a program, then print the report (Linux only)')
             [CompletionResult]::new('decode', 'decode', [CompletionResultType]::ParameterValue, 'Decode and check messages from hex or raw bytes, without a capture')
+            [CompletionResult]::new('encode', 'encode', [CompletionResultType]::ParameterValue, 'Turn JSON into the bytes of messages, or into a capture')
+            [CompletionResult]::new('explain', 'explain', [CompletionResultType]::ParameterValue, 'Show the bytes, the fields and the definition of an API or a metadata record')
             [CompletionResult]::new('help', 'help', [CompletionResultType]::ParameterValue, 'Print this message or the help of the given subcommand(s)')
             break
         }
@@ -197,6 +199,25 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('--size-prefix', '--size-prefix', [CompletionResultType]::ParameterName, 'Each message starts with a 4-byte size prefix. By default, this is detected')
             [CompletionResult]::new('--no-size-prefix', '--no-size-prefix', [CompletionResultType]::ParameterName, 'The messages have no size prefix, and start with the request or response header')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print one JSON object instead of text')
+            [CompletionResult]::new('--encodable', '--encodable', [CompletionResultType]::ParameterName, 'Print each message as the JSON that encode reads, with a line for each field, for diff')
+            [CompletionResult]::new('-v', '-v', [CompletionResultType]::ParameterName, 'Add the meaning of each field to the tree')
+            [CompletionResult]::new('--verbose', '--verbose', [CompletionResultType]::ParameterName, 'Add the meaning of each field to the tree')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            break
+        }
+        'kraftshark;encode' {
+            [CompletionResult]::new('-w', '-w', [CompletionResultType]::ParameterName, 'Create this pcap file, with a whole TCP connection for each pair of addresses. It must not exist')
+            [CompletionResult]::new('--write', '--write', [CompletionResultType]::ParameterName, 'Create this pcap file, with a whole TCP connection for each pair of addresses. It must not exist')
+            [CompletionResult]::new('--raw', '--raw', [CompletionResultType]::ParameterName, 'Write the bytes themselves instead of hex')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            break
+        }
+        'kraftshark;explain' {
+            [CompletionResult]::new('--api-version', '--api-version', [CompletionResultType]::ParameterName, 'The version to show. The default is the newest')
+            [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print one JSON object instead of text')
+            [CompletionResult]::new('--html', '--html', [CompletionResultType]::ParameterName, 'Print a self-contained HTML page, on which pointing at a field highlights its bytes')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             break
@@ -209,6 +230,8 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('extract', 'extract', [CompletionResultType]::ParameterValue, 'Write a capture without records, credentials, real names and addresses')
             [CompletionResult]::new('capture', 'capture', [CompletionResultType]::ParameterValue, 'Capture the traffic and TLS keys of a program, then print the report (Linux only)')
             [CompletionResult]::new('decode', 'decode', [CompletionResultType]::ParameterValue, 'Decode and check messages from hex or raw bytes, without a capture')
+            [CompletionResult]::new('encode', 'encode', [CompletionResultType]::ParameterValue, 'Turn JSON into the bytes of messages, or into a capture')
+            [CompletionResult]::new('explain', 'explain', [CompletionResultType]::ParameterValue, 'Show the bytes, the fields and the definition of an API or a metadata record')
             [CompletionResult]::new('help', 'help', [CompletionResultType]::ParameterValue, 'Print this message or the help of the given subcommand(s)')
             break
         }
@@ -231,6 +254,12 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             break
         }
         'kraftshark;help;decode' {
+            break
+        }
+        'kraftshark;help;encode' {
+            break
+        }
+        'kraftshark;help;explain' {
             break
         }
         'kraftshark;help;help' {

@@ -13,7 +13,7 @@
 //! | `0.7.0/profile` | `install.sh`, which copies `packaging/profile/KRaft` |
 //! | `0.8.0/report.json` | `kraftshark --json captures/faults/{clients-wrong-address.pcap,limit-lowered.pcap.zst}` |
 //! | `0.8.0/extract.*` | the same commands as for 0.7.0 |
-//! | `0.9.0/encode.jsonl` | `kraftshark messages` for some lines of `captures/kafka/*.pcap` and `captures/protocol`, and short lines by hand |
+//! | `0.9.0/encode.jsonl` | `kraftshark messages` for some messages of the bundled captures, and two short lines |
 //! | `0.9.0/encode.hex` | `kraftshark encode` for that file |
 
 mod command;

@@ -24,7 +24,7 @@ function __fish_kraftshark_using_subcommand
     contains -- $cmd[1] $argv
 end
 
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l table -d 'Print this table instead of the report; repeatable. Add --json to get all columns' -r -f -a "clients\t''
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l table -d 'Print this table instead of the report; repeatable. Add --json to get all columns' -r -f -a "clients\t''
 errors\t''
 producers\t''
 ledger\t''
@@ -41,37 +41,39 @@ servers\t''
 latency\t''
 events\t''
 all\t''"
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
 strict\t'Problems and warnings fail the check'"
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l allow -d 'With --check: do not fail on the problems and warnings of this rule; repeatable' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l client -d 'Keep only what concerns this client; repeatable' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l port -d 'A broker port, in addition to 9092' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l controller-port -d 'A controller port, in addition to 9093' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l since -d 'Start at this time: 12:04:51 (UTC), 2026-12-25T13:04:51+01:00, 90s after the start, or -5m before the end' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l until -d 'Stop just before this time, written as for --since' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l json -d 'Print the whole report as one JSON object'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l html -d 'Print the report as one HTML page with charts'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s q -l quiet -d 'Print the default report without its tables and its timeline'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview. With --table: more columns'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l verify -d 'Call the analysis incomplete if a batch is too large to check its records'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l follow -d 'Print each problem when it begins and when it ends; Ctrl+C prints the report'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s V -l version -d 'Print version'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "report" -d 'Diagnose capture files and print the report (the default)'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "records" -d 'Print each record that a client has produced or consumed, as JSON or as a list'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "messages" -d 'Print each request and response as a line of JSON'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "baseline" -d 'Print the settings and behavior of clients and brokers, in a stable form for diff'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "extract" -d 'Write a capture without records, credentials, real names and addresses'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l allow -d 'With --check: do not fail on the problems and warnings of this rule; repeatable' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l client -d 'Keep only what concerns this client; repeatable' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l port -d 'A broker port, in addition to 9092' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l controller-port -d 'A controller port, in addition to 9093' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l since -d 'Start at this time: 12:04:51 (UTC), 2026-12-25T13:04:51+01:00, 90s after the start, or -5m before the end' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l until -d 'Stop just before this time, written as for --since' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l json -d 'Print the whole report as one JSON object'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l html -d 'Print the report as one HTML page with charts'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -s q -l quiet -d 'Print the default report without its tables and its timeline'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview. With --table: more columns'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l verify -d 'Call the analysis incomplete if a batch is too large to check its records'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l follow -d 'Print each problem when it begins and when it ends; Ctrl+C prints the report'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -s V -l version -d 'Print version'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -a "report" -d 'Diagnose capture files and print the report (the default)'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -a "records" -d 'Print each record that a client has produced or consumed, as JSON or as a list'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -a "messages" -d 'Print each request and response as a line of JSON'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -a "baseline" -d 'Print the settings and behavior of clients and brokers, in a stable form for diff'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -a "extract" -d 'Write a capture without records, credentials, real names and addresses'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -a "encode" -d 'Turn JSON into the bytes of messages, or into a capture'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -a "explain" -d 'Show the bytes, the fields and the definition of an API or a metadata record'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l table -d 'Print this table instead of the report; repeatable. Add --json to get all columns' -r -f -a "clients\t''
 errors\t''
 producers\t''
@@ -230,12 +232,23 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l request
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l size-prefix -d 'Each message starts with a 4-byte size prefix. By default, this is detected'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l no-size-prefix -d 'The messages have no size prefix, and start with the request or response header'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l json -d 'Print one JSON object instead of text'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l encodable -d 'Print each message as the JSON that encode reads, with a line for each field, for diff'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -s v -l verbose -d 'Add the meaning of each field to the tree'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "report" -d 'Diagnose capture files and print the report (the default)'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "records" -d 'Print each record that a client has produced or consumed, as JSON or as a list'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "messages" -d 'Print each request and response as a line of JSON'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "baseline" -d 'Print the settings and behavior of clients and brokers, in a stable form for diff'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "extract" -d 'Write a capture without records, credentials, real names and addresses'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand encode" -s w -l write -d 'Create this pcap file, with a whole TCP connection for each pair of addresses. It must not exist' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand encode" -l raw -d 'Write the bytes themselves instead of hex'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand encode" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand explain" -l api-version -d 'The version to show. The default is the newest' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand explain" -l json -d 'Print one JSON object instead of text'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand explain" -l html -d 'Print a self-contained HTML page, on which pointing at a field highlights its bytes'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand explain" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -f -a "report" -d 'Diagnose capture files and print the report (the default)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -f -a "records" -d 'Print each record that a client has produced or consumed, as JSON or as a list'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -f -a "messages" -d 'Print each request and response as a line of JSON'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -f -a "baseline" -d 'Print the settings and behavior of clients and brokers, in a stable form for diff'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -f -a "extract" -d 'Write a capture without records, credentials, real names and addresses'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -f -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -f -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -f -a "encode" -d 'Turn JSON into the bytes of messages, or into a capture'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -f -a "explain" -d 'Show the bytes, the fields and the definition of an API or a metadata record'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
