@@ -61,9 +61,10 @@ def encode(arguments: str = "") -> Command:
     def prepare(context: Context) -> Invocation:
         program = str(context.build.kraftshark())
         lines = Path(context.cleanup.enter_context(tempfile.TemporaryDirectory())) / "lines.jsonl"
+        words = [program, "messages", str(context.load)]
         with (
             lines.open("wb") as file,
-            subprocess.Popen([program, "messages", context.load], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as messages,
+            subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as messages,
         ):
             file.writelines(line for line in messages.stdout or [] if not INCOMPLETE_LINE.search(line))
         return Invocation([program, "encode", *context.expand(arguments), str(lines)])

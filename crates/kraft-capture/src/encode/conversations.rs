@@ -127,8 +127,8 @@ impl Conversations {
         }
         if is_capture {
             return Err(EncodeError::new(
-                "is a response, but no request with its addresses, its API and its correlation id waits for one. Produce only \
-                 does with Acks other than 0. Add that request, or drop the line; docs/messages.md shows how to drop all such lines",
+                "is a response, but no request with its addresses, its API and its correlation id is waiting. With Acks 0, the \
+                 default, Produce gets no response. Add the request, or drop such lines as in docs/messages.md",
             ));
         }
         Ok(defaults[0])

@@ -164,7 +164,7 @@ impl<'a> MessageJson<'a> {
             .first_left()
             .filter(|key| api.is_some_and(|api| has_field(api.message(direction), key)))
         {
-            return Err(EncodeError::of_key(key, "belongs into body"));
+            return Err(EncodeError::of_key(key, "belongs in body"));
         }
         object.finish(&KEYS)?;
         Ok(message)

@@ -32,7 +32,7 @@ fn a_wrong_field_is_named_with_its_path() {
         The JSON, line 1: body.ClusterId: must not be null in version 4
         The JSON, line 1: body.LogDirs[0]: is no UUID. Write it as MkU3OEVBNTcwNTJENDM2Qg or as 32453738-4541-3537-3035-324434333642
         The JSON, line 1: body.Listeners[0].SecurityProtocol: must be a number, or a name such as "SASL_SSL"
-        The JSON, line 1: Rack: belongs into body
+        The JSON, line 1: Rack: belongs in body
         The JSON, line 1: api: There is no API "BrokerRegistraton". Did you mean BrokerRegistration or ControllerRegistration?
         The JSON, line 1: api_version: BrokerRegistration v9 is unknown. Use a version from 0 to 4
         The JSON, line 1: body.tagged_field: is not in version 0. Versions with it: 4+
@@ -71,9 +71,9 @@ fn input_that_is_no_list_of_messages_is_named_with_its_line() {
         The JSON, line 1: this is no JSON: key must be a string in column 2
         The JSON, line 1: this is an array. Give one object after the other, as jq '.[]' prints them
         The JSON, line 2: the message is a number, but must be an object
-        The JSON, line 1: the message is a response, but no request with its addresses, its API and its correlation id waits for one. Produce only does with Acks other than 0. Add that request, or drop the line; docs/messages.md shows how to drop all such lines
+        The JSON, line 1: the message is a response, but no request with its addresses, its API and its correlation id is waiting. With Acks 0, the default, Produce gets no response. Add the request, or drop such lines as in docs/messages.md
         The JSON, line 1: api_version: is 0, but the request is Heartbeat v4
-        The JSON, line 1: the message is a response, but no request with its addresses, its API and its correlation id waits for one. Produce only does with Acks other than 0. Add that request, or drop the line; docs/messages.md shows how to drop all such lines
+        The JSON, line 1: the message is a response, but no request with its addresses, its API and its correlation id is waiting. With Acks 0, the default, Produce gets no response. Add the request, or drop such lines as in docs/messages.md
         The JSON, line 1: the message needs a source and a destination that differ, and are both IPv4 or both IPv6
     "#]].assert_eq(&errors_of(&[
         "",
