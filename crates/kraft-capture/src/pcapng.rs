@@ -24,9 +24,15 @@ pub(crate) const DECRYPTION_SECRETS_BLOCK: u32 = 10;
 /// The secrets type of TLS keys.
 pub(crate) const TLS_KEY_LOG: u32 = u32::from_be_bytes(*b"TLSK");
 
-/// The types of the blocks that Wireshark numbers as frames, although they are no packets: a systemd journal entry, the two
-/// custom blocks, and the events of Sysdig.
-const OTHER_FRAME_BLOCKS: [u32; 6] = [9, 0xbad, 0x4000_0bad, 0x204, 0x216, 0x221];
+/// The types of the blocks that Wireshark numbers as frames, although they are no packets: a systemd journal entry, and the
+/// events of Sysdig.
+const OTHER_FRAME_BLOCKS: [u32; 4] = [9, 0x204, 0x216, 0x221];
+/// The types of custom blocks. These are frames, too, unless they [describe a process](PcapNgSection::is_process).
+const CUSTOM_BLOCKS: [u32; 2] = [0xbad, 0x4000_0bad];
+/// Wireshark's private enterprise number, with which its custom blocks begin.
+const WIRESHARK_PEN: u32 = 32622;
+/// The entry type after it that stands for a process. It is little-endian in any section.
+const PROCESS_ENTRY: [u8; 4] = 3u32.to_le_bytes();
 
 /// Option codes.
 const OPT_ENDOFOPT: u16 = 0;
@@ -112,8 +118,14 @@ impl PcapNgSection {
                 Some(FileBlock::Secrets(body.get(8..)?.get(..length as usize)?))
             }
             kind if OTHER_FRAME_BLOCKS.contains(&kind) => Some(FileBlock::OtherFrame),
+            kind if CUSTOM_BLOCKS.contains(&kind) && !self.is_process(body) => Some(FileBlock::OtherFrame),
             _ => Some(FileBlock::Other),
         }
+    }
+
+    /// Whether a custom block describes a process. Wireshark 4 would number it, but only 5.0 and later write it, and they do not.
+    fn is_process(&self, body: &[u8]) -> bool {
+        self.u32_at(body, 0) == Some(WIRESHARK_PEN) && body.get(4..8) == Some(&PROCESS_ENTRY)
     }
 
     fn parse_interface(&self, body: &[u8]) -> Option<Interface> {

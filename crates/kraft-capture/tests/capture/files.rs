@@ -323,6 +323,8 @@ fn pcapng_is_read_in_both_byte_orders_whatever_its_options_are() {
             block(0x0a0d_0d0a, section.as_flattened()),
             block(1, interface.as_flattened()),
             block(0x8000_0bad, b"odd"),
+            // Wireshark 5.0 describes a process in a custom block, which it does not number.
+            block(0xbad, [word(32_622), 3u32.to_le_bytes(), [0; 4]].as_flattened()),
         ]
         .concat();
         for (time, bytes) in frames(WITH_PROBLEM) {
