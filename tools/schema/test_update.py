@@ -142,6 +142,16 @@ class Update(unittest.TestCase):
     def test_header_versions(self):
         self.release(request("0-2", field("Name", "string", "0+"), field("Count", "int32", "1+"), headerVersions={"0+": "1"}))
         self.assertEqual(self.fields()[0], "0-2")
+        fields = FIRST["fields"]
+        self.release(request("0-3", *fields, headerVersions={"0-1": "1", "2": "2", "3+": "3"}))
+        self.assertIn("nothing new", self.release(FIRST))
+        with open(self.facts, encoding="utf-8") as file:
+            self.assertEqual(json.load(file)[0]["headerV3"], "3+")
+        earlier = request("0-3", *fields, headerVersions={"0-1": "1", "2+": "3"})
+        self.assertIn("PingRequest has header v3 in v2+", self.release(earlier))
+        self.assertIn("nothing new", self.release(earlier))
+        later = request("0-4", *fields, headerVersions={"0-1": "1", "2": "2", "3": "3", "4+": "4"})
+        self.assertIn("v4+: unknown header version 4", self.release(later, code=1))
 
     def test_shared_structs(self):
         struct = {"name": "Place", "versions": "0+", "fields": [field("Town", "string", "0+")]}

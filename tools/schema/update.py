@@ -65,6 +65,8 @@ SKIPPED_KEYS = {"about", "mapKey", "ignorable", "zeroCopy", "commonStructs", "de
 OPTIONAL_RANGES: tuple[Literal["nullable", "tagged"], ...] = ("nullable", "tagged")
 PRIMITIVE_TYPES = {"bool", "int8", "int16", "uint16", "int32", "uint32", "int64", "float64", "uuid", "string", "bytes", "records"}
 MAX_VERSION = 32767
+# The newest header that the decoder can choose for each type of message. Up to v2, it follows from the flexible versions.
+NEWEST_HEADER = {"request": 3, "response": 1}
 
 # A message or field in Kafka's JSON, before its keys are checked. It is converted to a Message or Field at once.
 KafkaDefinition = Mapping[str, Any]
@@ -97,6 +99,7 @@ class Message(TypedDict):
     listeners: NotRequired[list[str]]
     unstable: NotRequired[bool]  # Whether the newest version may still change. Never written to the file.
     lowestInKafka4: NotRequired[int]
+    headerV3: NotRequired[str]  # The versions of a request that have header v3.
     fields: list[Field]
 
 
@@ -259,6 +262,11 @@ def parse_message(text: str) -> Message:
     common_structs = {struct["name"]: struct["fields"] for struct in definition.get("commonStructs", [])}
     message = cast(Message, rename_keys(definition, MESSAGE_KEYS, name))
     message.setdefault("flexible", "none")
+    for versions, header in definition.get("headerVersions", {}).items():
+        if int(header) > NEWEST_HEADER[message["type"]]:
+            sys.exit(f"{name} v{versions}: unknown header version {header}")
+        if int(header) == 3:
+            message["headerV3"] = versions
     message["fields"] = [parse_field(field, common_structs, name) for field in definition.get("fields", [])]
     return message
 
@@ -453,6 +461,10 @@ def merge_message(known: Message, released: Message, change_log: list[str], rema
             raise Contradiction(f"{name} v{version}: the release and the known facts disagree on whether it is flexible")
 
     notes: list[str] = []
+    # Header v3 only adds a tagged field, so a release may give it to a version that was unstable before.
+    if "headerV3" in released and released["headerV3"] != known.get("headerV3"):
+        notes.append(f"  {name} has header v3 in v{released['headerV3']}")
+        known = {**known, "headerV3": released["headerV3"]}
     fields = merge_fields(known["fields"], released["fields"], versions, name, notes)
     if not versions.new:
         log_new_listeners(known, released, change_log)

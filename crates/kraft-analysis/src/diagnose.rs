@@ -42,10 +42,8 @@ impl Analysis {
             return;
         }
 
-        match &decoded.body {
-            Some(body) if dissection.has_older_layout => decoded.record_for_display(body, &mut pending, state),
-            Some(body) => self.process_body(&decoded, body, &mut pending),
-            None => {}
+        if let Some(body) = &decoded.body {
+            self.process_body(&decoded, body, &mut pending);
         }
         self.check_encoding(&decoded, &mut pending);
         self.finish_latency_windows();

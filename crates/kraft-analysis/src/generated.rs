@@ -29,6 +29,8 @@ const MAX_EXPERT_TEXT_LEN: usize = 207;
 /// The number of columns in a line of a remedy.
 const REMEDY_WIDTH: usize = 100;
 
+const CLIENT_ID: FilterId = FilterId::of(header::CLIENT_ID);
+
 /// When the packet details show a generated field. Filters, columns and `-e` always find it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Visibility {
@@ -257,6 +259,9 @@ impl<'a> AnnotatedPdu<'a> {
         if dissection.direction == Direction::Response {
             self.list_request_fields(sink);
         }
+        if sink.wants(CLIENT_ID, Shown) {
+            self.list_implied_client_id(sink);
+        }
         sink.offer(generated::COPY, Shown, || {
             let status = analysis.state.connections.copies.status(dissection.id?);
             status.is_copy().then_some(Present)
@@ -310,10 +315,9 @@ impl<'a> AnnotatedPdu<'a> {
         }
     }
 
-    /// Repeats the API, the broker id and the client id of a request in its response.
+    /// Repeats the API and the broker id of a request in its response.
     fn list_request_fields(&self, sink: &mut impl FieldSink) {
         const BROKER_ID: FilterId = FilterId::named("kraft.broker_id");
-        const CLIENT_ID: FilterId = FilterId::of(header::CLIENT_ID);
         let dissection = self.dissection;
         let state = &self.analysis.state;
         if let Some((key, version)) = dissection.api {
@@ -328,11 +332,24 @@ impl<'a> AnnotatedPdu<'a> {
                 }
             });
         }
-        if let (Some(request), true) = (dissection.request, sink.wants(CLIENT_ID, Shown))
-            && let Some(client) = state.connection(self.pdu.connection).client_id(request)
-        {
+    }
+
+    /// Gives a response the client id of its request, and a request with a null id that of its connection (KIP-1313).
+    fn list_implied_client_id(&self, sink: &mut impl FieldSink) {
+        let state = &self.analysis.state;
+        let request = match self.dissection.direction {
+            Direction::Response => self.dissection.request,
+            Direction::Request => self.dissection.id.filter(|_| self.has_null_client_id()),
+        };
+        if let Some(client) = request.and_then(|request| state.connection(self.pdu.connection).client_id(request)) {
             sink.add(CLIENT_ID, Shown, Text(&state.names.bytes(client)));
         }
+    }
+
+    fn has_null_client_id(&self) -> bool {
+        values_outside_records(self.tape.events())
+            .find(|(id, ..)| *id == header::CLIENT_ID || !header::is_framing(id.message))
+            .is_some_and(|(id, _, _, value)| id == header::CLIENT_ID && value == FieldValue::Null)
     }
 }
 

@@ -5,8 +5,8 @@ use std::fmt::Write;
 use kraft_diagnosis::{Claim, ExpertItem};
 use kraft_net::PduKind;
 use kraft_protocol::bytes::{Fault, Severity, StructView, Tape};
-use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
+use kraft_protocol::schema::{self, MessageSpec};
 use kraft_protocol::summary::{self, SentRecords, SummaryContext};
 use kraft_protocol::util::Direction;
 use kraft_state::pdu::Dissection;
@@ -84,9 +84,7 @@ fn write_message_info(dissection: &Dissection, pdu: &[u8], tape: &Tape, state: &
         out.push(' ');
     }
     out.push_str(direction_name(dissection.direction));
-    if let Some(layout) = dissection.older_layout() {
-        let _ = write!(out, " (read as v{layout})");
-    }
+    write_older_layout(dissection.older_layout(), out);
     if dissection.direction == Direction::Response && dissection.api.is_none() {
         out.push_str(", its request was not captured");
     }
@@ -98,7 +96,8 @@ fn write_message_info(dissection: &Dissection, pdu: &[u8], tape: &Tape, state: &
     };
     if let Some(body) = dissection.body {
         let view = StructView::new(tape.body(), pdu, body.id);
-        write_summary(body, &view, tape, &context, out);
+        let is_whole = tape.stop().is_none() && !dissection.hides_strings();
+        write_summary(body, &view, is_whole, &context, out);
         summary::write_throttle(&view, out);
     }
     write_forwarded_info(dissection, pdu, tape, &context, out);
@@ -120,21 +119,29 @@ fn write_forwarded_info(dissection: &Dissection, pdu: &[u8], tape: &Tape, contex
     summary::write_api(inner.api, out);
     out.push(' ');
     out.push_str(direction_name(dissection.direction));
-    write_summary(inner.message, &view, tape, context, out);
+    write_older_layout(inner.older_layout(), out);
+    let is_whole = tape.stop().is_none() && !schema::hides_strings(inner.api);
+    write_summary(inner.message, &view, is_whole, context, out);
 }
 
-/// Writes the summary of a body. The specific summaries would take a field that was not decoded for zero or empty.
+fn write_older_layout(layout: Option<i16>, out: &mut String) {
+    if let Some(layout) = layout {
+        let _ = write!(out, " (read as v{layout})");
+    }
+}
+
+/// Writes the summary of a body. The specific summaries would take a hidden or undecoded field for zero or empty.
 fn write_summary(
     message: &'static MessageSpec,
     view: &StructView,
-    tape: &Tape,
+    is_whole: bool,
     context: &SummaryContext,
     out: &mut String,
 ) {
-    if tape.stop().is_some() {
-        summary::generic::write_incomplete_message(view, context.names, out);
-    } else {
+    if is_whole {
         summary::write_message_summary(message, view, context, out);
+    } else {
+        summary::generic::write_incomplete_message(view, context.names, out);
     }
 }
 

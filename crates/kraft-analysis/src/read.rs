@@ -48,6 +48,7 @@ pub(crate) fn decode_pdu(dissection: &mut Dissection, pdu: &Pdu, pass: Pass, sta
                 dissection.has_older_layout = body.has_older_layout;
             }
             dissection.inner = context.forwarded;
+            dissection.undecoded_inner = context.undecoded_api;
         }
         dissection.is_overwritten = dissection.kind == PduKind::Message && is_fault_in_filler(pdu.captured, tape);
         dissection.is_malformed = dissection.is_overwritten || first_fatal_fault(tape).is_some();

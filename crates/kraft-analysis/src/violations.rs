@@ -178,9 +178,9 @@ pub(crate) fn check_batches(
     checker.has_skipped_records()
 }
 
-/// The fields of the body. Returns `None` unless it was decoded to its end, with the layout of its own version.
+/// The fields of the body. Returns `None` unless it was decoded to its end, and its strings are visible.
 fn complete_body<'a>(decoded: &DecodedPdu<'a>) -> Option<StructView<'a>> {
-    if decoded.tape.stop().is_some() || decoded.dissection.has_older_layout {
+    if decoded.tape.stop().is_some() || decoded.dissection.hides_strings() {
         return None;
     }
     decoded.dissection.evidence(decoded.pdu.captured, decoded.tape)

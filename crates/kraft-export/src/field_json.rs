@@ -3,6 +3,7 @@
 
 use kraft_analysis::Analysis;
 use kraft_protocol::bytes::{FieldNode, FieldValue, TapeEvent, TapeNode, contains_hidden};
+use kraft_protocol::decode::ForwardedMessage;
 use kraft_protocol::decode::connect::batch_may_contain_secret;
 use kraft_protocol::decode::records::{CONTROL_VALUES, METADATA_RECORD, SET_ENTRY, batch_size};
 use kraft_protocol::object_tree::field_name;
@@ -16,8 +17,8 @@ use super::json::{Base64, JsonWriter, lossy_text};
 pub(crate) struct FieldWriter<'a> {
     /// It has the names of topics.
     pub(crate) analysis: &'a Analysis,
-    /// The version of the message in an Envelope.
-    pub(crate) forwarded_version: Option<i16>,
+    /// The message in an Envelope.
+    pub(crate) forwarded: Option<ForwardedMessage>,
 }
 
 impl<'a> FieldWriter<'a> {
@@ -154,10 +155,16 @@ impl<'a> FieldWriter<'a> {
             _ => self.begin_struct(node, json),
         }
         if spec.content == FieldContent::Response {
-            json.entry("api_version", &self.forwarded_version);
-        } else if matches!(spec.kind, FieldType::Bytes)
-            && let Some(layout) = other_layout(node)
-        {
+            json.entry("api_version", &self.forwarded.map(|forwarded| forwarded.api.1));
+        }
+        let layout = match (spec.content, spec.kind) {
+            (FieldContent::Request | FieldContent::Response, _) => {
+                self.forwarded.and_then(|forwarded| forwarded.older_layout())
+            }
+            (_, FieldType::Bytes) => other_layout(node),
+            _ => None,
+        };
+        if let Some(layout) = layout {
             json.entry("layout_version", &layout);
         }
         json.raw(b"}");

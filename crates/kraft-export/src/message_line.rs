@@ -112,7 +112,7 @@ impl<'a> MessageLine<'a> {
         let mut parts = self.tape.nodes(self.pdu.captured).fields();
         let writer = FieldWriter {
             analysis: self.analysis,
-            forwarded_version: self.dissection.inner.map(|inner| inner.api.1),
+            forwarded: self.dissection.inner,
         };
         match parts.find(|part| part.id.is_root() && is_wanted(part.id.message)) {
             Some(part) => writer.write_field(&part, json),

@@ -287,14 +287,24 @@ struct RequestCandidate<'a> {
 
 impl RequestCandidate<'_> {
     fn is_valid(&self, tape: &mut Tape) -> bool {
+        let Some((key, version)) = api_key_and_version(self.bytes) else {
+            return false;
+        };
+        // The body of a newer version is evidence if it fits the newest layout, and no counterevidence if it does not.
+        let layout = api(key).and_then(|api| api.layout_for(version));
+        if layout.is_some_and(|layout| self.is_valid_as((key, layout), tape)) {
+            return true;
+        }
+        layout != Some(version) && self.is_valid_as((key, version), tape)
+    }
+
+    /// Whether the bytes are a request with this API key and version. Of an unknown version, only the header counts.
+    fn is_valid_as(&self, (key, version): (i16, i16), tape: &mut Tape) -> bool {
         tape.clear();
         let mut reader = ByteReader::new(self.bytes, self.length);
         if reader.array::<4>().is_err() {
             return false;
         }
-        let Some((key, version)) = api_key_and_version(self.bytes) else {
-            return false;
-        };
         let is_strong = self.likelihood == RequestLikelihood::Strong;
         let ends_in_segment = self.remaining >= self.length;
 
@@ -372,7 +382,7 @@ fn is_start_of_first_request(bytes: &[u8], size: u32) -> bool {
     };
     size <= MAX_SPLIT_REQUEST_SIZE
         && FIRST_REQUEST_KEYS.contains(&key)
-        && api(key).is_some_and(|api| api.request.versions.contains(version))
+        && api(key).is_some_and(|api| api.layout_for(version).is_some())
 }
 
 /// Whether the length of the client id is positive.
@@ -466,10 +476,10 @@ fn is_produce(bytes: &[u8], max_size: u32, tape: &mut Tape) -> bool {
         return false;
     };
     let size = u32::from_be_bytes([s0, s1, s2, s3]);
-    let version = i16::from(version);
-    if size > max_size || !PRODUCE_REQUEST.versions.contains(version) {
+    let layout = api(PRODUCE_REQUEST.key).and_then(|api| api.layout_for(version.into()));
+    let Some(version) = layout.filter(|_| size <= max_size) else {
         return false;
-    }
+    };
     let length = size.saturating_add(4);
     let prefix_length = bytes.len().min(length as usize).min(PREFIX_LENGTH);
     is_valid_up_to_first_batch(&bytes[..prefix_length], length, version, tape)

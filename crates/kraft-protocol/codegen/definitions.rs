@@ -24,6 +24,8 @@ pub(crate) struct MessageDef {
     pub versions: VersionRange,
     /// The lowest version of a request that any release of Kafka 4 accepts; `None` if they accept no version.
     pub lowest_in_kafka_4: Option<i64>,
+    /// The versions of a request that have header v3.
+    pub with_header_v3: VersionRange,
     /// The flexible versions, with compact lengths and tagged field sections.
     pub flexible: VersionRange,
     /// The top-level fields, in wire order.
@@ -147,6 +149,7 @@ const MESSAGE_KEYS: &[&str] = &[
     "versions",
     "flexible",
     "lowestInKafka4",
+    "headerV3",
     "fields",
 ];
 /// The JSON keys that a field may have. `tagged` repeats `versions`.
@@ -193,6 +196,9 @@ fn parse_message(value: &Value, file: &str) -> MessageDef {
             .map(str::to_owned)
             .collect(),
         lowest_in_kafka_4: object.get("lowestInKafka4").and_then(Value::as_i64),
+        with_header_v3: object
+            .get("headerV3")
+            .and_then(|_| parse_versions(object, "headerV3", &location)),
         flexible: parse_versions(object, "flexible", &location),
         fields: parse_fields(object, &location),
     };

@@ -334,6 +334,8 @@ pub(crate) const FILTERS: &[(&str, &str)] = &[
 
 /// The APIs that differ from the others on the wire, each with its fields of `ApiQuirks`.
 pub(crate) const QUIRKS: &[(&str, &str)] = &[
+    ("Fetch", "response_has_log: true"),
+    ("FetchSnapshot", "response_has_log: true"),
     ("ControlledShutdown", "header_without_client_id: Versions::range(0, 0)"),
     ("SaslHandshake", "raw_tokens_follow: Versions::range(0, 0)"),
     (

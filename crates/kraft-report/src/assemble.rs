@@ -10,6 +10,7 @@ use super::cell::Cells;
 use super::entry::{Entry, EntryBuilder, EntryRoom, MAX_ENTRIES_SHOWN};
 use super::events::{EVENTS_TABLE, EntryDigest, EventLog};
 use super::evidence::EvidenceLog;
+use super::newer_versions::NewerVersion;
 use super::not_read;
 use super::report::{
     CaptureSummary, FORMAT, HiddenEntries, OMITTED_EPISODES, OMITTED_FINDINGS, OMITTED_NOTES, Report, Verdict,
@@ -75,6 +76,7 @@ impl Report {
             notes,
             components: judged.count_components(|component| scope.has_component(component, state), is_whole),
             not_read: Vec::new(),
+            newer_versions: NewerVersion::all(state),
             events: Vec::new(),
             tables,
             rows_omitted,

@@ -60,6 +60,7 @@ impl NameMasker {
             resolved,
             notes,
             not_read,
+            newer_versions: _,
             events,
             tables,
             rows_omitted: _,

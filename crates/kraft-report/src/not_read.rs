@@ -345,7 +345,6 @@ impl NotReadList<'_> {
             UnreadReason::OutOfOrder => self.add_out_of_order(count, unread.first),
             UnreadReason::Incomplete => self.add_incomplete(count, unread.first),
             UnreadReason::UnknownApi => self.add_unknown_apis(count, unread.first),
-            UnreadReason::OlderLayout => self.add_older_layouts(count, unread.first),
             UnreadReason::Doubtful => self.add_doubtful_messages(count, unread.first),
             UnreadReason::Evicted => self.add_evicted_messages(count),
         }
@@ -560,20 +559,6 @@ impl NotReadList<'_> {
             UPDATE_DEFINITIONS
         };
         self.push(NotReadReason::Undecoded, count, text, remedy);
-    }
-
-    fn add_older_layouts(&mut self, count: u64, first: UnreadExample) {
-        let Some((key, version)) = first.api else { return };
-        let Some(api) = schema::api(key) else { return };
-        let text = say!(
-            "{messages} a newer version than is known here, first {api} v{version}. Such messages are decoded with the \
-             newest known layout (v{layout}), but not diagnosed",
-            messages = messages_have(count),
-            api = api.name,
-            version,
-            layout = api.versions().last
-        );
-        self.push(NotReadReason::Undecoded, count, text, UPDATE_DEFINITIONS);
     }
 
     fn add_doubtful_messages(&mut self, count: u64, first: UnreadExample) {

@@ -10,6 +10,7 @@ use kraft_state::LedgerCounts;
 use super::cell::Cells;
 use super::entry::Entry;
 use super::events::Event;
+use super::newer_versions::NewerVersion;
 use super::not_read::{NotRead, NotReadReason};
 use super::reported_rows::ReportedRow;
 use super::timeline::Timeline;
@@ -59,6 +60,9 @@ pub struct Report {
     pub components: ComponentCounts,
     /// The parts of the capture that could not be read. They may hide a problem, or make counts too low.
     pub not_read: Vec<NotRead>,
+    /// The API versions that are unknown here, but were read because their messages exactly fit an older layout.
+    #[serde(default)]
+    pub newer_versions: Vec<NewerVersion>,
     /// The events, in the order of time.
     pub events: Vec<Event>,
     /// The rows of the tables, by their names in JSON: `report.tables["topics"][0]["topic"] == "orders"`.

@@ -11,6 +11,7 @@ mod hostile_memory;
 mod late_names;
 mod load_balancer;
 mod memory;
+mod newer_versions;
 mod parts;
 mod redact;
 mod resets;

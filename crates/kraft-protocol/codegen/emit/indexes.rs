@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::code::{message_reference, write_table};
+use super::code::{message_reference, versions_code, write_table};
 use super::titles::capitalize;
 use crate::definitions::MessageDef;
 use crate::overlay;
@@ -50,11 +50,12 @@ fn api_rows(messages: &[MessageDef]) -> Vec<String> {
             None => "ApiQuirks::NONE".to_owned(),
         };
         let lowest = request.lowest_in_kafka_4.unwrap_or(0);
+        let with_header_v3 = versions_code(request.with_header_v3);
         let request = message_reference(request);
         let response = message_reference(response);
         rows.push(format!(
             "Api {{ name: {name:?}, request: {request}, response: {response}, on_controllers: {on_controllers}, \
-             lowest_in_kafka_4: {lowest}, quirks: {quirks} }}"
+             lowest_in_kafka_4: {lowest}, with_header_v3: {with_header_v3}, quirks: {quirks} }}"
         ));
     }
     rows

@@ -32,6 +32,8 @@ pub struct DecodeContext<'n> {
     pub assigned_offsets: &'n [AssignedOffset],
     /// Output: the request or response inside an Envelope, if it could be decoded.
     pub forwarded: Option<ForwardedMessage>,
+    /// Output: the API key and version of the message inside an Envelope, if it could not be decoded.
+    pub undecoded_api: Option<(i16, i16)>,
     /// Whether bytes that cannot be decoded may be secret. Always the case in a message with secret fields.
     pub may_contain_secrets: bool,
 }
@@ -47,6 +49,7 @@ impl Default for DecodeContext<'_> {
             chunk: None,
             assigned_offsets: &[],
             forwarded: None,
+            undecoded_api: None,
             may_contain_secrets: false,
         }
     }
@@ -131,4 +134,13 @@ pub struct ForwardedMessage {
     pub api: (i16, i16),
     /// The schema of the message.
     pub message: &'static MessageSpec,
+}
+
+impl ForwardedMessage {
+    /// The version whose layout was used in place of an unknown one; `None` if the version is known.
+    pub fn older_layout(&self) -> Option<i16> {
+        let (_, version) = self.api;
+        let newest = self.message.versions.last;
+        (version > newest).then_some(newest)
+    }
 }

@@ -6,7 +6,7 @@
 
 use super::context::{ChunkStart, DecodeContext, RecordsWanted, Stopped};
 use super::coordinator::CoordinatorDecoder;
-use super::nested::NestedMessage;
+use super::nested::{NestedMessage, peek_api};
 use super::plan::{DecodeStep, Encoding, LengthEncoding, plan};
 use super::records::{BatchDecoder, BatchOrigin, RecordOffsets, recognize_topic};
 use super::{connect, secrets};
@@ -443,20 +443,19 @@ impl MessageDecoder<'_, '_, '_> {
             FieldContent::OfConsumer(message) => {
                 self.is_consumer != Some(false) && self.nested(reader).decode_consumer_protocol(message)
             }
-            FieldContent::Request => {
-                self.context.forwarded = self.nested(reader).decode_request();
-                self.context.forwarded.is_some()
-            }
-            FieldContent::Response => {
-                self.context.forwarded = match self.context.forwarded_api {
-                    Some((key, version)) => self
-                        .nested(reader)
-                        .decode_with_header(Direction::Response, key, version),
-                    None => None,
-                };
-                self.context.forwarded.is_some()
-            }
+            FieldContent::Request => self.decode_forwarded(Direction::Request, peek_api(*reader), reader),
+            FieldContent::Response => self.decode_forwarded(Direction::Response, self.context.forwarded_api, reader),
         }
+    }
+
+    /// Decodes the message inside an Envelope. Returns whether that succeeded.
+    fn decode_forwarded(&mut self, direction: Direction, api: Option<(i16, i16)>, reader: &mut ByteReader) -> bool {
+        let Some(api) = api else { return false };
+        self.context.forwarded = self.nested(reader).decode_with_header(direction, api);
+        if self.context.forwarded.is_none() {
+            self.context.undecoded_api = Some(api);
+        }
+        self.context.forwarded.is_some()
     }
 
     /// Whether the bytes of a field are secret, or may contain a secret if they were not decoded.

@@ -10,6 +10,7 @@ mod find_coordinator;
 mod json;
 mod message;
 mod nested;
+mod newer;
 mod part;
 mod pdu;
 mod plan;

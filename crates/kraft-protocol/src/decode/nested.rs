@@ -4,7 +4,8 @@
 //! A nested message is only shown if it matches the bytes completely. Otherwise, the bytes stay undecoded.
 
 use super::context::{DecodeContext, DecodeMessageFn, ForwardedMessage};
-use crate::bytes::{ByteRange, ByteReader, FieldId, Tape, TapeEvent};
+use super::newer::NewerBody;
+use crate::bytes::{ByteRange, ByteReader, Fault, FieldId, Tape, TapeEvent};
 use crate::schema::messages::VERSIONED;
 use crate::schema::{self, MessageSpec, header};
 use crate::util::Direction;
@@ -85,29 +86,30 @@ impl NestedMessage<'_, '_> {
         Some(version)
     }
 
-    /// Decodes a request with its header. Returns `None` if its API or version is unknown, or decoding stops early.
-    pub(super) fn decode_request(self) -> Option<ForwardedMessage> {
-        let mut peek = *self.reader;
-        let key = i16::from_be_bytes(peek.array().ok()?);
-        let version = i16::from_be_bytes(peek.array().ok()?);
-        self.decode_with_header(Direction::Request, key, version)
-    }
-
-    /// Decodes a header and a body. Returns `None` if its API or version is unknown, or decoding stops early.
+    /// Decodes a header and a body. Returns `None` if its API is unknown, no layout fits its version, or decoding stops early.
     pub(super) fn decode_with_header(
         mut self,
         direction: Direction,
-        key: i16,
-        version: i16,
+        (key, version): (i16, i16),
     ) -> Option<ForwardedMessage> {
-        let message = schema::api(key)?.message(direction);
-        if !message.versions.contains(version) {
-            return None;
-        }
-
+        let api = schema::api(key)?;
+        let message = api.message(direction);
         let (header, header_version) = header::spec_and_version(direction, key, version);
         self.decode(header, header_version)?;
-        self.decode(message, version)?;
+        if message.versions.contains(version) {
+            self.decode(message, version)?;
+        } else {
+            let (at, len) = (self.reader.pos(), self.reader.remaining());
+            let newer = NewerBody {
+                api,
+                message,
+                version,
+                decode_message: self.decode_message,
+            };
+            let layout = newer.decode(&mut self.context(), self.reader, self.tape)?;
+            self.tape
+                .add_fault(header::API_VERSION, at, len, Fault::OlderLayout { version, layout });
+        }
         Some(ForwardedMessage {
             api: (key, version),
             message,
@@ -116,12 +118,22 @@ impl NestedMessage<'_, '_> {
 
     /// Decodes a message, but not an Envelope inside it. Returns `None` if decoding stops early.
     fn decode(&mut self, message: &'static MessageSpec, version: i16) -> Option<()> {
-        let mut context = DecodeContext {
+        (self.decode_message)(&mut self.context(), message, version, self.reader, self.tape).ok()
+    }
+
+    fn context(&self) -> DecodeContext<'static> {
+        DecodeContext {
             is_nested: true,
             is_record: self.is_in_record,
             may_contain_secrets: self.may_contain_secrets,
             ..DecodeContext::default()
-        };
-        (self.decode_message)(&mut context, message, version, self.reader, self.tape).ok()
+        }
     }
+}
+
+/// The API key and version with which a request starts.
+pub(super) fn peek_api(mut request: ByteReader) -> Option<(i16, i16)> {
+    let key = i16::from_be_bytes(request.array().ok()?);
+    let version = i16::from_be_bytes(request.array().ok()?);
+    Some((key, version))
 }

@@ -2,8 +2,9 @@
 
 use super::context::DecodeContext;
 use super::message::{decode, decode_with_context};
+use super::newer::NewerBody;
 use crate::bytes::{ByteReader, Fault, FieldValue, StopReason, StructView, Tape, is_sound};
-use crate::schema::messages::{FETCH_RESPONSE, FETCH_SNAPSHOT_RESPONSE, FRAME};
+use crate::schema::messages::FRAME;
 use crate::schema::{self, Api, MessageSpec, error_codes, header};
 use crate::util::Direction;
 use crate::views::AnyMessage;
@@ -94,10 +95,23 @@ fn decode_body(
         }
     }
     if !is_known_version {
-        if may_have_newest_layout(api, version) && fits_exactly(message, *reader, tape) {
-            return Some(decode_with_newest_layout(
-                message, direction, version, context, reader, tape,
-            ));
+        let (at, len) = match direction {
+            Direction::Request => (API_VERSION_AT, 2),
+            Direction::Response => (reader.pos(), reader.remaining()),
+        };
+        let newer = NewerBody {
+            api,
+            message,
+            version,
+            decode_message: decode_with_context,
+        };
+        if let Some(layout) = newer.decode(context, reader, tape) {
+            tape.add_fault(header::API_VERSION, at, len, Fault::OlderLayout { version, layout });
+            return Some(DecodedBody {
+                message,
+                version: layout,
+                has_older_layout: true,
+            });
         }
 
         if direction == Direction::Request {
@@ -121,55 +135,6 @@ fn decode_body(
         version,
         has_older_layout: false,
     })
-}
-
-/// Whether an unknown version may be tried with the newest known layout. About half of all new flexible versions add only
-/// tagged fields or error codes. If a layout fits by chance, a secret could be shown as another field.
-fn may_have_newest_layout(api: &Api, version: i16) -> bool {
-    let newest = api.versions().last;
-    // The secrets in these responses are in metadata records, which have versions of their own.
-    let has_log = [FETCH_RESPONSE.id, FETCH_SNAPSHOT_RESPONSE.id].contains(&api.response.id);
-    let has_secrets = api.request.secret || (api.response.secret && !has_log);
-    newest < version
-        && version <= newest + Api::FUTURE_VERSIONS
-        && api.request.flexible.contains(newest)
-        && !has_secrets
-}
-
-/// Whether the newest layout ends at the end of the message, without any fault. Records are not decoded, so that the
-/// result does not depend on which of them are wanted. The tape is rewound.
-#[cold]
-fn fits_exactly(message: &'static MessageSpec, mut reader: ByteReader, tape: &mut Tape) -> bool {
-    let first_event = tape.len();
-    let result = decode(message, message.versions.last, &mut reader, tape);
-    let fits = result.is_ok() && reader.remaining() == 0 && tape.faults().next().is_none();
-    tape.rewind(first_event);
-    fits
-}
-
-/// Decodes a body that [fits exactly](fits_exactly), and adds the note that says so.
-#[cold]
-fn decode_with_newest_layout(
-    message: &'static MessageSpec,
-    direction: Direction,
-    version: i16,
-    context: &mut DecodeContext,
-    reader: &mut ByteReader,
-    tape: &mut Tape,
-) -> DecodedBody {
-    let layout = message.versions.last;
-    let (at, len) = match direction {
-        Direction::Request => (API_VERSION_AT, 2),
-        Direction::Response => (reader.pos(), reader.remaining()),
-    };
-    // Cannot fail, because faults in records do not stop their message.
-    let _ = decode_with_context(context, message, layout, reader, tape);
-    tape.add_fault(header::API_VERSION, at, len, Fault::OlderLayout { version, layout });
-    DecodedBody {
-        message,
-        version: layout,
-        has_older_layout: true,
-    }
 }
 
 /// Tries to decode a response in its oldest version. A server uses that version, with the error UNSUPPORTED_VERSION, if it

@@ -68,7 +68,8 @@ impl Encoder<'_> {
             client_id: None,
         };
         self.write_header(header, defaults).in_key(header_name)?;
-        self.write_member(&mut object, message, defaults.version)?;
-        object.finish(&["api_version", header_name, message.name()])
+        let layout = object.take_int("layout_version")?.unwrap_or(defaults.version);
+        self.write_member(&mut object, message, layout)?;
+        object.finish(&["api_version", "layout_version", header_name, message.name()])
     }
 }

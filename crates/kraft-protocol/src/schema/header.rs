@@ -56,10 +56,11 @@ pub fn spec_and_version(direction: Direction, key: i16, version: i16) -> (&'stat
 }
 
 /// The header version of a request. For an unknown API key it is 1, because all later headers start with the same
-/// fields.
+/// fields. Header v3 only adds a tagged field, so a version that is newer than the schema can be read with v2.
 pub fn request_version(key: i16, version: i16) -> i16 {
     match super::api(key) {
         Some(api) if api.quirks.header_without_client_id.contains(version) => 0,
+        Some(api) if api.with_header_v3.contains(version) => 3,
         Some(api) if is_flexible(api, version) => 2,
         _ => 1,
     }

@@ -78,6 +78,12 @@ pub fn api(key: i16) -> Option<&'static Api> {
     APIS.get(usize::try_from(key).ok()?)
 }
 
+/// Whether a message with this API key and version never shows its strings and bytes: the version is newer than the
+/// schema, and the API [carries secrets](Api::carries_secrets).
+pub fn hides_strings((key, version): (i16, i16)) -> bool {
+    api(key).is_some_and(|api| version > api.versions().last && api.carries_secrets())
+}
+
 /// If Kafka 4 has removed this version of the API with this key, returns the lowest version that it accepts.
 pub fn removed_in_kafka_4((key, version): (i16, i16)) -> Option<i16> {
     let lowest = api(key)?.lowest_in_kafka_4;

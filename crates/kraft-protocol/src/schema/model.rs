@@ -406,6 +406,8 @@ pub struct Api {
     /// The lowest version that any release of Kafka 4 accepts (KIP-896), according to its message definitions. This is 0
     /// for the APIs of ZooKeeper clusters, which no client uses.
     pub(crate) lowest_in_kafka_4: i16,
+    /// The versions whose requests have header v3 (KIP-1313).
+    pub(crate) with_header_v3: Versions,
     /// Differences from other APIs.
     pub quirks: ApiQuirks,
 }
@@ -439,6 +441,8 @@ pub struct ApiQuirks {
     /// After a successful response in these versions, raw SASL tokens without a Kafka header follow (SaslHandshake v0,
     /// KIP-43).
     pub raw_tokens_follow: Versions,
+    /// Responses may have records of the metadata log (Fetch and FetchSnapshot).
+    pub(crate) response_has_log: bool,
 }
 
 impl ApiQuirks {
@@ -448,6 +452,7 @@ impl ApiQuirks {
         error_response_in_v0: false,
         header_without_client_id: Versions::NONE,
         raw_tokens_follow: Versions::NONE,
+        response_has_log: false,
     };
 }
 
@@ -461,6 +466,26 @@ impl Api {
         match direction {
             Direction::Request => self.request,
             Direction::Response => self.response,
+        }
+    }
+
+    /// Whether its messages may have passwords, keys or configs. Those in the metadata log do not count, because its
+    /// records have versions of their own.
+    pub fn carries_secrets(&self) -> bool {
+        self.request.secret || (self.response.secret && !self.quirks.response_has_log)
+    }
+
+    /// The known version whose layout to try for a message: its own, or the newest for one of the next few versions. Only a
+    /// flexible layout is likely to last.
+    pub const fn layout_for(&self, version: i16) -> Option<i16> {
+        let newest = self.versions().last;
+        if self.versions().contains(version) {
+            Some(version)
+        } else if newest < version && version <= newest + Api::FUTURE_VERSIONS && self.request.flexible.contains(newest)
+        {
+            Some(newest)
+        } else {
+            None
         }
     }
 

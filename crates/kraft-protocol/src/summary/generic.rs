@@ -415,7 +415,7 @@ impl<'a> LabelFields<'a> {
         {
             out.extend([operation, " "]);
         }
-        write_text(self.name.or(self.key).unwrap_or_default(), out);
+        write_text(self.name.or(self.key).unwrap_or(b"(not shown)"), out);
         if self.is_removed {
             out.push_str(" removed");
             return;

@@ -153,6 +153,7 @@ fn verdict(report: &Report, source: Option<&str>) -> Html {
             @if let Some(line) = report.narrowing_line() { p { b { (PageLimits::DEFAULT.truncate(&line)) } } }
             @if let Some(line) = report.capture_line() { p { (line) } }
             @if let Some(line) = report.ledger_line() { p { (line) } }
+            @if let Some(line) = report.newer_versions_line() { p { (line) } }
             @if report.verdict == Verdict::Ok { p { (report.seen_working()) } }
             p.faint {
                 @if report.masked { (MASKED) } @else {

@@ -361,10 +361,13 @@ impl<'a> ReportWriter<'a> {
     fn add_header(&mut self) {
         let Report { verdict, masked, .. } = *self.report;
         self.add_verdict_line();
-        for line in [self.report.capture_line(), self.report.ledger_line()]
-            .into_iter()
-            .flatten()
-        {
+        let report = self.report;
+        let lines = [
+            report.capture_line(),
+            report.ledger_line(),
+            report.newer_versions_line(),
+        ];
+        for line in lines.into_iter().flatten() {
             self.lines.paragraph(NORMAL, "", &line);
         }
         if verdict == Verdict::Ok {

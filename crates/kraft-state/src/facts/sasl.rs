@@ -37,10 +37,16 @@ pub enum SaslStep {
 }
 
 impl SaslStep {
-    /// Reads a message. Returns `None` if it is not a step of an authentication.
-    pub fn read(message: StructView, names: &NameTable) -> Option<SaslStep> {
+    /// Reads a message. Returns `None` if it is not a step of an authentication. With `hides_strings`, nothing is taken from
+    /// the token of a client.
+    pub fn read(message: StructView, hides_strings: bool, names: &NameTable) -> Option<SaslStep> {
         match Body::new(message) {
             Body::SaslHandshakeRequest(request) => Some(read_handshake(request, names)),
+            Body::SaslAuthenticateRequest(_) if hides_strings => Some(SaslStep::Token {
+                user: None,
+                expires: None,
+                repeats_nonce: false,
+            }),
             Body::SaslAuthenticateRequest(request) => Some(read_token(request, names)),
             Body::SaslAuthenticateResponse(response) => Some(read_response(response)),
             _ => None,

@@ -10,14 +10,14 @@ use kraft_testing::sessions::parse_lines;
 use serde_json::Value as Json;
 
 /// The capture with these messages.
-fn capture_of(json: &str) -> std::io::Result<Vec<u8>> {
+pub(crate) fn capture_of(json: &str) -> std::io::Result<Vec<u8>> {
     let mut encoder = Encoder::new(EncodeFormat::Capture, Vec::new())?;
     encoder.add("The JSON", json.as_bytes())?;
     encoder.finish()
 }
 
 /// The lines that `messages` prints for a capture.
-fn lines_in(capture: &[u8]) -> Vec<Json> {
+pub(crate) fn lines_in(capture: &[u8]) -> Vec<Json> {
     let mut lines = Vec::new();
     let written = Reader::new().stream("", capture).write_messages(&[""; 0], &mut lines);
     written.expect("it is a capture");

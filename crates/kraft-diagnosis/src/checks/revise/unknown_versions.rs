@@ -1,9 +1,10 @@
-//! No check gets a message of an unknown version. Unlike a dropped packet, that hides all messages of an API, so a controlled
+//! No check gets a message that fits no known layout. Unlike a dropped packet, that hides all messages of an API, so a controlled
 //! shutdown would look like a crash, and a seek like a loop. What is judged by such an API therefore raises no alarm.
 
 use foldhash::HashSet;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::*;
+use kraft_protocol::util::NameKind;
 use kraft_state::facts::group::is_member_api;
 use kraft_state::{State, UNKNOWN_TOPIC};
 
@@ -58,7 +59,14 @@ fn depends_on(episode: &Episode, key: i16) -> bool {
         (Some(UNKNOWN_TOPIC), _) => OF_TOPIC.contains(&key),
         (Some(DUPLICATE_REGISTRATION), _) | (None, ComponentKind::Broker) => OF_BROKER.contains(&key),
         (None, ComponentKind::Quorum) => OF_QUORUM.contains(&key),
-        (None, ComponentKind::Group | ComponentKind::Reader) => OF_CONSUMER.contains(&key) || is_member_api(key),
+        (None, ComponentKind::Group | ComponentKind::Reader) => {
+            // Seeks and commits may name the topic, of which fetches only have the id.
+            let lacks_name = episode
+                .component
+                .target()
+                .is_some_and(|target| target.topic.kind() == NameKind::Id);
+            OF_CONSUMER.contains(&key) || is_member_api(key) || (key == METADATA_REQUEST.key && lacks_name)
+        }
         _ => false,
     }
 }

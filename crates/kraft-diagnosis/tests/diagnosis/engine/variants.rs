@@ -1,13 +1,16 @@
 //! Tests that the verdict does not depend on how a capture was made: started late, stopped early, with packet loss,
 //! truncated, duplicated, or in one direction only.
 
+use std::collections::BTreeSet;
+
+use expect_test::expect;
 use kraft_capture::report_from;
 use kraft_report::{Cell, NotReadReason, Report, Verdict};
 use kraft_testing::accidents::with_first_bytes_apart;
 use kraft_testing::capture_writer::{CaptureWriter, End, with_ports_mapped};
 use kraft_testing::corpus::{in_parallel, list_folder, name, recordings};
 use kraft_testing::files::in_repository;
-use kraft_testing::frames::{ETHERNET_HEADER_LEN, Frame, frames, frames_in};
+use kraft_testing::frames::{ETHERNET_HEADER_LEN, Frame, frames, frames_in, pcap_files};
 use kraft_testing::newer::VersionedCapture;
 use kraft_testing::random::Random;
 use kraft_testing::recordings::{alarms, read_capture, report_of_frames, rules};
@@ -217,15 +220,44 @@ fn a_newer_version_of_any_api_raises_no_alarm_in_a_healthy_capture() {
         }
         let capture = VersionedCapture::new(frames);
         for key in capture.keys() {
-            let report = report_from(&capture.raised(key, 1)[..]).expect("the capture should be valid");
-            assert_eq!(
-                report.verdict,
-                Verdict::Incomplete,
-                "{}, API {key}: {report}",
-                name(path)
-            );
+            // A body in an older version may or may not fit the next one. No layout is tried for a distant version.
+            for (ahead, verdicts) in [
+                (1, &[Verdict::Ok, Verdict::Incomplete][..]),
+                (4, &[Verdict::Incomplete]),
+            ] {
+                let report = report_from(&capture.raised(key, ahead)[..]).expect("the capture should be valid");
+                let is_mentioned = !report.not_read.is_empty() || !report.newer_versions.is_empty();
+                assert!(
+                    verdicts.contains(&report.verdict) && is_mentioned,
+                    "{}, API {key}, {ahead} ahead: {report}",
+                    name(path)
+                );
+            }
         }
         capture.keys().len()
     });
     assert!(variants.iter().sum::<usize>() > 300);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_fault_keeps_its_verdict_and_its_rules_in_the_next_release() {
+    let outcome = |report: &Report| {
+        let rules = alarms(report).map(|entry| entry.rule.to_string());
+        (report.verdict, BTreeSet::from_iter(rules))
+    };
+    let paths = pcap_files("faults");
+    let results = in_parallel(&paths, |path| {
+        let frames = frames_in(&read_capture(path));
+        let original = report_of_frames(&frames);
+        let next =
+            report_from(&VersionedCapture::new(frames).of_next_release()[..]).expect("the capture should be valid");
+        let difference = format!("{}: {:?}\n", name(path), outcome(&next));
+        let difference = (outcome(&next) != outcome(&original)).then_some(difference);
+        (!next.newer_versions.is_empty(), difference)
+    });
+    assert!(results.iter().filter(|(is_newer, _)| *is_newer).count() > 50);
+    expect![[""]].assert_eq(&String::from_iter(
+        results.into_iter().filter_map(|(_, difference)| difference),
+    ));
 }

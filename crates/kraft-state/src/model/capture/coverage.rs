@@ -28,6 +28,9 @@ pub struct Coverage {
     /// The number of BrokerRegistration requests with more entries than are checked, and the frame of the first one.
     pub oversized_registrations: Option<(u64, u32)>,
 
+    /// The number of messages that were read with an older layout, for each API key and version. Few such versions can fit.
+    pub older_layouts: BTreeMap<(i16, i16), u64>,
+
     /// The number of segments that were captured after their acknowledgment, and the frame of the first one.
     pub late_segments: Option<(u64, u32)>,
 
@@ -89,8 +92,6 @@ pub enum UnreadReason {
     Incomplete,
     /// Messages have an unknown API key or version, and were not decoded.
     UnknownApi,
-    /// Messages have an unknown version, and were decoded with an older layout, but not diagnosed.
-    OlderLayout,
     /// Messages are malformed or invalid, perhaps only because earlier bytes are missing.
     Doubtful,
     /// Messages were evicted before their reassembly was complete.

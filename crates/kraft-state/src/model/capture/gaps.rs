@@ -19,7 +19,7 @@ pub struct RecentGaps {
     pub(crate) by_host: Cache<Name, FrameRef, MAX_HOSTS>,
     /// The client hosts of which a connection was decrypted.
     pub(crate) decrypted_hosts: Cache<Name, (), MAX_HOSTS>,
-    /// The API keys of the messages with an unknown version, each with their server.
+    /// The API keys of the messages that fit no known layout, each with their server.
     pub unknown_versions: Cache<(i16, Endpoint), (), MAX_HOSTS>,
     /// The last gap of a host that was evicted from `by_host`.
     pub(crate) evicted: Option<FrameRef>,

@@ -64,6 +64,7 @@ pub fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Dissection, Option
         is_malformed: false,
         is_overwritten: false,
         inner: None,
+        undecoded_inner: None,
         request: None,
         counterpart: counterpart_id.and_then(|id| state.capture.pdus.frame_ref(id)),
         response_time: None,

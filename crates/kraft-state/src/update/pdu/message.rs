@@ -14,7 +14,6 @@ use crate::facts::{
 use crate::model::connection::PendingRequest;
 use crate::query::raft;
 use crate::state::State;
-use crate::update::topic_names::record_topic_names;
 
 /// The owner of the values that the [`Facts`] of a message borrow.
 #[derive(Debug)]
@@ -104,24 +103,10 @@ impl<'a> DecodedPdu<'a> {
         let (_, version) = inner.api;
         Some(MessageBody {
             kind: inner.message,
-            version,
+            version: inner.older_layout().unwrap_or(version),
             view: StructView::nested(self.tape.events(), self.pdu.captured, inner.message.id)?,
             forwarded: pending.forwarded,
         })
-    }
-
-    /// Records only what the tree and the exports need of a message that is not diagnosed: fetch offsets and topic names.
-    #[cold]
-    pub fn record_for_display(&self, body: &MessageBody, pending: &mut PendingRequest, state: &mut State) {
-        let id = self.new_pdu.id;
-        pending.is_complete = false;
-        self.record_fetch_session(body, pending, state);
-        record_topic_names(body.view, self.pdu_ref(), state);
-        for entry in read_log_entries(body.kind, self.pdu, self.tape, state) {
-            if let log::LogRecord::Topic { name, id: topic_id } = entry.record {
-                state.names.record_topic_name(topic_id, name, id);
-            }
-        }
     }
 
     /// For a response: the data that was kept of its request.
@@ -158,7 +143,11 @@ impl<'a> DecodedPdu<'a> {
             _ if group::RESPONSES.contains(&body.kind.id) => {
                 MessageContent::GroupResponse(GroupResponse::read(body.view, self.tape.stop().is_none())?)
             }
-            _ => MessageContent::Sasl(SaslStep::read(body.view, &state.names)?),
+            _ => MessageContent::Sasl(SaslStep::read(
+                body.view,
+                self.dissection.hides_strings(),
+                &state.names,
+            )?),
         };
         Some(content)
     }

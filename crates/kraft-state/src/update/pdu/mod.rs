@@ -88,7 +88,7 @@ pub struct Dissection {
     pub body: Option<&'static MessageSpec>,
     /// The version that the body was decoded with.
     pub body_version: i16,
-    /// Whether the API version is unknown, and the body exactly fits `body_version`. It is then shown, but not diagnosed.
+    /// Whether the API version is unknown, and the body exactly fits `body_version`.
     pub has_older_layout: bool,
     /// Whether the header or the body cannot be parsed. Then no value in the message proves anything.
     pub is_malformed: bool,
@@ -96,6 +96,8 @@ pub struct Dissection {
     pub is_overwritten: bool,
     /// The message inside an Envelope.
     pub inner: Option<ForwardedMessage>,
+    /// The API key and version of the message inside an Envelope, if it could not be decoded.
+    pub undecoded_inner: Option<(i16, i16)>,
     /// For a response: its request, if that was captured.
     pub request: Option<PduId>,
     /// The frame of the matching request or response. In the first pass, the response to a request is not known yet.
@@ -126,6 +128,11 @@ impl Dissection {
         self.has_older_layout.then_some(self.body_version)
     }
 
+    /// Whether all strings and bytes of the body are hidden, because it has an older layout in an API with secrets.
+    pub fn hides_strings(&self) -> bool {
+        self.has_older_layout && self.api.is_some_and(schema::hides_strings)
+    }
+
     /// The side of the client, given the side that has sent this PDU.
     pub fn client_side(&self, sender: Side) -> Side {
         match self.direction {
@@ -149,7 +156,6 @@ impl Dissection {
     }
 
     /// The fields of the body that may be used as evidence. Returns `None` if the body is malformed or was not decoded.
-    /// Those of an [older layout](Self::has_older_layout) may be shown and counted, but no check gets them.
     ///
     /// Servers disagree about the layout of an ApiVersions response with an error, so only its error code counts.
     pub fn evidence<'a>(&self, pdu: &'a [u8], tape: &'a Tape) -> Option<StructView<'a>> {
@@ -180,14 +186,14 @@ impl Dissection {
         tape.find_fault(schema::holds_records, is_trailing).is_none()
     }
 
-    /// The field that contains a SASL token, or `None` if the PDU has no token.
+    /// The field that contains a SASL token, or `None` if the PDU has no token whose user may be shown.
     pub fn sasl_token_field(&self) -> Option<FieldId> {
         const IN_REQUEST: FieldId = SASL_AUTHENTICATE_REQUEST.id_of("AuthBytes");
         const IN_RESPONSE: FieldId = SASL_AUTHENTICATE_RESPONSE.id_of("AuthBytes");
         if self.kind == PduKind::SaslToken {
             return Some(header::UNDECODED);
         }
-        let body = self.body?;
+        let body = self.body.filter(|_| !self.has_older_layout)?;
         [IN_REQUEST, IN_RESPONSE]
             .into_iter()
             .find(|field| field.message == body.id)

@@ -31,16 +31,6 @@ impl DecodedPdu<'_> {
         }
     }
 
-    /// Applies only the offsets of a fetch session, which tell the records that a consumer has asked for.
-    pub(super) fn record_fetch_session(&self, body: &MessageBody, pending: &mut PendingRequest, state: &mut State) {
-        self.record_fetch_config(body, state);
-        if let Some(request) = body.view.cast::<FetchRequest>() {
-            self.record_fetch_offsets(request, pending, state);
-        } else if body.kind.id == FETCH_RESPONSE.id {
-            self.record_lags(state);
-        }
-    }
-
     #[inline]
     fn record_fetch_config(&self, body: &MessageBody, state: &mut State) {
         let Some(config) = FetchConfig::read(body.view) else {

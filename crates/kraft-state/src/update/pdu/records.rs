@@ -16,7 +16,7 @@ impl DecodedPdu<'_> {
         let is_produce = self
             .body
             .is_some_and(|body| body.view.cast::<ProduceRequest>().is_some());
-        !state.ledger.is_skipped && is_produce && !self.dissection.has_older_layout
+        !state.ledger.is_skipped && is_produce
     }
 
     /// Enters the records into the ledger. If the batches were checked, `checked` has the compressed ones that could be read.

@@ -2,6 +2,7 @@
 
 use kraft_net::{PduKind, detect_foreign_protocol};
 use kraft_protocol::bytes::{DecodeStop, StopReason};
+use kraft_protocol::redact::FILLER;
 use kraft_protocol::schema;
 use kraft_protocol::schema::messages::API_VERSIONS_REQUEST;
 use kraft_protocol::util::Direction;
@@ -19,7 +20,18 @@ impl DecodedPdu<'_> {
         if has_unchecked_records || self.exceeds_limits() {
             count_with_example(&mut state.capture.coverage.oversized_messages, self.pdu.frame.frame);
         }
+        self.record_older_layouts(state);
         settle(self, is_doubtful, state);
+    }
+
+    /// Counts a message that was read with an older layout, and likewise the one inside an Envelope.
+    fn record_older_layouts(&self, state: &mut State) {
+        let dissection = self.dissection;
+        let outer = dissection.api.filter(|_| dissection.has_older_layout);
+        let inner = dissection.inner.filter(|inner| inner.older_layout().is_some());
+        for api in [outer, inner.map(|inner| inner.api)].into_iter().flatten() {
+            *state.capture.coverage.older_layouts.entry(api).or_default() += 1;
+        }
     }
 
     /// Whether a limit has kept fields or metadata records from being decoded, which the analysis would have read.
@@ -46,14 +58,16 @@ fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State) {
     let is_before_first = connection.transport.read[sender].before_first_message.is_none();
     let is_identified = dissection.api.is_some() || dissection.kind == PduKind::SaslToken;
 
-    if let Some(key) = unknown_api_key(dissection, connection) {
-        let reason = if dissection.has_older_layout {
-            UnreadReason::OlderLayout
-        } else {
-            UnreadReason::UnknownApi
+    if let Some(api @ (key, _)) = unknown_api(dissection, connection) {
+        let example = UnreadExample {
+            api: Some(api),
+            ..example(decoded, connection)
         };
-        let example = example(decoded, connection);
-        state.capture.coverage.settled.add_unread(reason, 1, bytes, example);
+        state
+            .capture
+            .coverage
+            .settled
+            .add_unread(UnreadReason::UnknownApi, 1, bytes, example);
         state.record_gap(pdu.connection, pdu.frame);
         state.capture.gaps.unknown_versions.insert((key, example.server), ());
     } else if is_doubtful {
@@ -124,12 +138,16 @@ fn answers_earlier_request(decoded: &DecodedPdu, connection: &Connection) -> boo
     is_response && !is_overdue && connection.transport.gaps.lacks_start && !connection.exchanges.has_seen_response()
 }
 
-/// The API key of a message, if something is lost because its API or its version is newer than the schema.
-fn unknown_api_key(dissection: &Dissection, connection: &Connection) -> Option<i16> {
-    let api @ (key, version) = dissection.api?;
-    if schema::api(key).is_some_and(|known| known.versions().contains(version)) {
-        return None;
+/// The API key and version of a message, or of the one inside an Envelope, if it is lost because they are newer than the schema.
+fn unknown_api(dissection: &Dissection, connection: &Connection) -> Option<(i16, i16)> {
+    let is_unknown =
+        |&(key, version): &(i16, i16)| schema::api(key).is_none_or(|api| !api.versions().contains(version));
+    if dissection.body.is_some() && (dissection.has_older_layout || !is_unknown(&dissection.api?)) {
+        // An extract overwrites a forwarded message that was not decoded.
+        let is_real = |(key, _): &(i16, i16)| key.to_be_bytes() != [FILLER; 2];
+        return dissection.undecoded_inner.filter(is_real).filter(is_unknown);
     }
+    let api @ (key, _) = dissection.api.filter(is_unknown)?;
     // A version that the server does not offer is no limit of the schema, but a mistake of the client.
     let is_ruled_out = connection
         .session
@@ -137,12 +155,12 @@ fn unknown_api_key(dissection: &Dissection, connection: &Connection) -> Option<i
         .as_ref()
         .is_some_and(|offer| offer.rules_out(api));
     // If the server rejects a version of ApiVersions, the client repeats it in an older one. So only the response tells.
-    let is_rejected = dissection.body.is_some() && !dissection.has_older_layout;
+    let is_rejected = dissection.body.is_some();
     let is_negotiation = key == API_VERSIONS_REQUEST.key && (dissection.direction == Direction::Request || is_rejected);
     if is_ruled_out || is_negotiation {
         None
     } else {
-        Some(key)
+        Some(api)
     }
 }
 
