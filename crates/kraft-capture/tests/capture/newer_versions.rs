@@ -3,7 +3,8 @@
 use kraft_capture::report_from;
 use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::{
-    CREATE_TOPICS_REQUEST, DELETE_TOPICS_REQUEST, ENVELOPE_REQUEST, SASL_AUTHENTICATE_REQUEST,
+    CREATE_TOPICS_REQUEST, DELETE_TOPICS_REQUEST, DESCRIBE_CONFIGS_REQUEST, ENVELOPE_REQUEST,
+    INCREMENTAL_ALTER_CONFIGS_REQUEST, SASL_AUTHENTICATE_REQUEST,
 };
 use kraft_report::{NotReadReason, Report, Verdict};
 use kraft_testing::extracts::BothExtracts;
@@ -62,6 +63,37 @@ fn an_api_with_configs_gives_its_error_codes_and_no_string() {
     let version = CREATE_TOPICS_REQUEST.versions.last + 1;
     let line = format!("read with the last known layout: CreateTopics v{version} (names and texts hidden).\n");
     assert!(text.contains(&line), "{text}");
+}
+
+#[test]
+fn a_rejection_is_only_resolved_by_a_success_for_the_same_hidden_names() {
+    type Bodies = fn(&str, i16) -> [Json; 2];
+    let create: Bodies = |name, code| {
+        let answered = json!({"Topics": [{"Name": name, "ErrorCode": code}]});
+        [json!({"Topics": [{"Name": name}]}), answered]
+    };
+    let alter: Bodies = |name, code| {
+        let configs = json!([{"Name": name, "Value": code.to_string()}]);
+        let asked = json!({"Resources": [{"ResourceType": 2, "ResourceName": "orders", "Configs": configs}]});
+        let result = json!({"ResourceType": 2, "ResourceName": "orders", "ErrorCode": code});
+        [asked, json!({"Responses": [result]})]
+    };
+    let describe: Bodies = |name, code| {
+        let asked = json!({"Resources": [{"ResourceType": 2, "ResourceName": name}]});
+        let result = json!({"ResourceType": 2, "ResourceName": name, "ErrorCode": code});
+        [asked, json!({"Results": [result]})]
+    };
+    for (request, bodies) in [
+        (&CREATE_TOPICS_REQUEST, create),
+        (&INCREMENTAL_ALTER_CONFIGS_REQUEST, alter),
+        (&DESCRIBE_CONFIGS_REQUEST, describe),
+    ] {
+        for (later, problems) in [("payroll", 0), ("parking", 1)] {
+            let exchanges = [bodies("payroll", 29), bodies(later, 0)].map(|bodies| next_exchange(request, bodies));
+            let report = report(&capture(exchanges.as_flattened()));
+            assert_eq!(report.problems.len(), problems, "{}, {later}: {report}", request.name());
+        }
+    }
 }
 
 #[test]

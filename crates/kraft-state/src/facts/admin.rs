@@ -17,10 +17,10 @@ use super::errors::TopicPartition;
 use super::metadata::{named_partitions, resolve_topic};
 use super::quotas::{self, QuotaChange, QuotaEntity};
 use super::replicas::{BrokerIds, read_broker_ids};
-use super::subjects::Subjects;
+use super::subjects::{Subject, Subjects, hidden_names};
 
 /// The ids of the requests that are read as an [`AdminRequest`].
-pub(crate) const REQUESTS: [u16; 19] = [
+const REQUESTS: [u16; 19] = [
     ALTER_USER_SCRAM_CREDENTIALS_REQUEST.id,
     UPDATE_FEATURES_REQUEST.id,
     DESCRIBE_TRANSACTIONS_REQUEST.id,
@@ -40,6 +40,13 @@ pub(crate) const REQUESTS: [u16; 19] = [
     ALTER_PARTITION_REASSIGNMENTS_REQUEST.id,
     DELETE_RECORDS_REQUEST.id,
     DELETE_GROUPS_REQUEST.id,
+];
+
+/// The ids of the requests that are only read as an [`AdminRequest`] if they have [hidden names](hidden_names).
+const REQUESTS_IF_HIDDEN: [u16; 3] = [
+    DESCRIBE_CONFIGS_REQUEST.id,
+    DESCRIBE_DELEGATION_TOKEN_REQUEST.id,
+    STREAMS_GROUP_DESCRIBE_REQUEST.id,
 ];
 
 /// The ids of the metadata records that [`add_logged`] reads.
@@ -217,12 +224,21 @@ pub struct AdminRequest {
     pub(crate) changes: Vec<ClusterChange>,
     /// What it is about, if its response does not tell.
     pub subjects: Subjects,
+    /// Stands for the names in it that are hidden, as in a newer version of an API with configs.
+    pub hidden_names: Option<Subject>,
     /// Whether the server only checks it, and changes nothing.
     pub is_validation: bool,
 }
 
 impl AdminRequest {
-    /// Reads one of the [`REQUESTS`].
+    /// Whether a request is read as one.
+    #[inline]
+    pub(crate) fn covers(request: StructView) -> bool {
+        let id = request.message();
+        REQUESTS.contains(&id) || (REQUESTS_IF_HIDDEN.contains(&id) && hidden_names(request).is_some())
+    }
+
+    /// Reads a request that it [covers](Self::covers).
     pub(crate) fn read(request: StructView, names: &NameTable) -> AdminRequest {
         let is_validation = AnyMessage::from(request).validate_only() == Some(true);
         AdminRequest {
@@ -232,6 +248,7 @@ impl AdminRequest {
                 requested(request, names)
             },
             subjects: Subjects::of(request, names),
+            hidden_names: hidden_names(request),
             is_validation,
         }
     }

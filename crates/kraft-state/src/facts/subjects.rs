@@ -4,7 +4,8 @@
 use std::hash::{BuildHasher, Hash};
 
 use foldhash::quality::FixedState;
-use kraft_protocol::bytes::{ByteRange, BytesField, StructView};
+use kraft_protocol::bytes::{ByteRange, BytesField, FieldValue, StructView};
+use kraft_protocol::schema::{self, FieldStyle};
 use kraft_protocol::util::NameTable;
 use kraft_protocol::views::{Body, ConfigChangeRequest, ConfigChangeResponse, View};
 
@@ -170,6 +171,17 @@ impl SubjectResults {
         let (range, id) = self.all[index.checked_sub(1)?];
         (code.at - range.at < range.len).then_some(id)
     }
+}
+
+/// Identifies all hidden strings of a request, apart from secrets and the values of configs, which a retry may correct.
+/// Returns `None` if there are none.
+pub(crate) fn hidden_names(request: StructView) -> Option<Subject> {
+    let is_plain = |id| schema::field(id).is_some_and(|field| field.style == FieldStyle::Plain);
+    let hidden = request.all_values().filter(|(id, value)| {
+        matches!(value.value, FieldValue::Hidden { .. }) && id.message == request.message() && is_plain(*id)
+    });
+    let names = Vec::from_iter(hidden.map(|(_, value)| value.bytes_even_if_hidden()));
+    (!names.is_empty()).then(|| Subject(FixedState::default().hash_one(names)))
 }
 
 fn result_id(identity: impl Hash) -> ResultId {

@@ -173,7 +173,7 @@ fn apply_content(facts: &Facts, state: &mut State) -> RequestInfo {
         MessageContent::Other if LOOKUP_REQUESTS.contains(&facts.kind.id) => {
             return client::on_lookup_request(facts, state);
         }
-        MessageContent::Other if admin::REQUESTS.contains(&facts.kind.id) && facts.is_complete => {
+        MessageContent::Other if admin::AdminRequest::covers(facts.message) && facts.is_complete => {
             return RequestInfo::Admin(Box::new(admin::AdminRequest::read(facts.message, &state.names)));
         }
 

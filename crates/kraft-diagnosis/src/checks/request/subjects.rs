@@ -37,6 +37,7 @@ const FOR_CLUSTER: [i16; 3] = [
 pub(super) struct RequestScope {
     group: Option<Name>,
     transactional_id: Option<Name>,
+    hidden_names: Option<Subject>,
     is_validation: bool,
 }
 
@@ -50,6 +51,7 @@ impl RequestScope {
         Some(RequestScope {
             group: context.requested_id(NameKind::Group),
             transactional_id: context.requested_id(NameKind::Id),
+            hidden_names: admin.and_then(|request| request.hidden_names),
             is_validation: admin.is_some_and(|request| request.is_validation),
         })
     }
