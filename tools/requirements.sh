@@ -1,7 +1,7 @@
 # What is needed to build and test the plugin, and how to install it. common.sh sources this file.
 # shellcheck shell=bash
 
-readonly OLDEST_WIRESHARK=4.0 NEWEST_WIRESHARK=4.6 # the minor versions that were tested
+readonly OLDEST_WIRESHARK=4.0 NEWEST_WIRESHARK=5.0 # the minor versions that were tested
 readonly OLDEST_JAVA=25
 readonly FOR_COMMAND=(compiler certificates cargo)
 readonly FOR_PLUGIN=(tshark pkg-config headers libclang)

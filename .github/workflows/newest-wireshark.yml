@@ -14,5 +14,5 @@ jobs:
     container: "archlinux:latest"
     steps:
       - run: pacman --sync --refresh --sysupgrade --noconfirm git
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: ./install.sh --test

@@ -18,7 +18,7 @@ make_glibconfig() {
 # The functions and variables that the headers in a folder declare as exported.
 exported_symbols() {
     grep --recursive --no-filename --only-matching --null-data --include='*.h' --perl-regexp \
-        '(?m)^\s*WS_DLL_PUBLIC\b[^;(]*?\K\w+(?=\s*(\((?!\*)|\[|;))' "$1" | tr '\0' '\n' | LC_ALL=C sort --unique
+        '(?m)^\s*(?:WS_\w+\s+)*WS_DLL_PUBLIC\b[^;(]*?\K\w+(?=\s*(\((?!\*)|\[|;))' "$1" | tr '\0' '\n' | LC_ALL=C sort --unique
 }
 
 # The linker must know which DLL has a symbol. A stub with that name and a function for each name on standard input is enough,

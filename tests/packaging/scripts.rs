@@ -461,11 +461,11 @@ fn a_profile_that_is_a_link_is_neither_replaced_nor_removed() {
 fn an_untested_wireshark_is_named_even_if_the_build_fails() {
     let stubs = "find_obstacle() { obstacle=; }; missing_of() { :; }; headers_version() { :; }";
     let failing_build = "run_cargo() { [[ $* == *--no-default-features* ]] || die no; }";
-    for (version, is_named) in [("4.6.10", false), ("4.7.4", true), ("5.0.0", true)] {
+    for (version, is_named) in [("4.6.10", false), ("5.0.1", false), ("5.1.4", true), ("5.2.0", true)] {
         let tshark = format!("tshark() {{ echo 'TShark (Wireshark) {version} (Git)'; }}");
         let error = install_error(&format!("{DRY_RUN} {stubs}; {failing_build}; {tshark}; main"));
 
-        let line = format!("The plugin has not been tested with Wireshark {version}, only up to 4.6.\n\nerror: Only");
+        let line = format!("The plugin has not been tested with Wireshark {version}, only up to 5.0.\n\nerror: Only");
         assert_eq!(error.contains(&line), is_named, "{error}");
         assert_eq!(error.contains("not been tested"), is_named, "{error}");
     }
@@ -496,6 +496,16 @@ fn the_headers_of_both_layouts_of_the_source_are_arranged_as_installed() {
         let run = in_script("packaging/headers", &commands);
         assert!(run.status.success(), "{run:?}");
     }
+}
+
+#[test]
+fn an_exported_symbol_is_found_behind_other_attributes() {
+    let folder = empty_folder("exported-symbols");
+    let header = "WS_DLL_PUBLIC int first(void);\nWS_WARN_UNUSED WS_DLL_PUBLIC\nvoid *\nsecond(int size);\n\
+                  //WS_DLL_PUBLIC int removed;\nWS_DLL_LOCAL int internal(void);\n";
+    fs::write(folder.join("api.h"), header).expect("a file can be written");
+    let run = in_script("packaging/release", &format!("exported_symbols '{}'", folder.display()));
+    assert_eq!(String::from_utf8_lossy(&run.stdout), "first\nsecond\n", "{run:?}");
 }
 
 #[test]
