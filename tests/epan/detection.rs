@@ -555,7 +555,9 @@ fn a_rejected_api_versions_request_gets_a_v0_response() {
         assert_eq!(dissection.value(response, "kraft.error_code"), "35");
     }
     dissection.assert_exchange(valid[0], valid[1]);
-    assert!(worst_severity(&text) <= NOTE, "an expert item above Note");
+    // Wireshark 5.0 takes the SYN for that of a scanner, because it has no options.
+    let (_, after_syn) = text.split_once("</packet>").expect("there are packets");
+    assert!(worst_severity(after_syn) <= NOTE, "an expert item above Note");
 }
 
 /// Returns the highest severity of all expert items.

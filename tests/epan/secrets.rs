@@ -129,7 +129,9 @@ fn the_raw_bytes_of_items_have_no_secret() {
     let text = tshark().run(&["-r", &file, "-Y", "kraft", "-T", "ek", "-x"]);
     let mut leaks_of_tcp = 0;
     for line in text.lines().filter(|line| line.contains("kraft_raw")) {
-        let (of_wireshark, of_plugin) = line.split_once("\"kraft_raw\"").expect("the protocol has raw bytes");
+        let (of_wireshark, rest) = line.split_once("\"kraft_raw\"").expect("the protocol has raw bytes");
+        // Wireshark 5.0 prints the protocols in reverse alphabetical order, so IP and the whole frame follow ours.
+        let of_plugin = rest.split_once("\"ip_raw\"").map_or(rest, |(own, _)| own);
         leaks_of_tcp += usize::from(find_leak(of_wireshark).is_some());
         assert_eq!(find_leak(of_plugin), None);
     }

@@ -18,7 +18,7 @@ use kraft_testing::corpus::{captures, in_parallel, name, sample};
 use kraft_testing::dissection::{BAD_SIZE_PREFIX_CAPTURE, DissectedCapture, DissectedPdu, dissect_capture};
 
 use crate::harness::pdml::{self, Item, Pdus};
-use crate::harness::tshark::{stdout_and_stderr, tshark};
+use crate::harness::tshark::{minor_version, stdout_and_stderr, tshark};
 use crate::harness::tshark_output::{remedy_lines, two_pass_output};
 
 /// Name fragments of the captures whose dissection depends heavily on earlier frames.
@@ -163,7 +163,7 @@ fn the_info_column_describes_the_message() {
     );
 }
 
-/// Wireshark 4.6 can show a field in a column with the same details as in the tree.
+/// From 4.6 on, Wireshark can show a field in a column with the same details as in the tree.
 #[test]
 fn a_column_with_details_shows_both_forms_of_an_id() {
     let capture = captures()
@@ -174,7 +174,7 @@ fn a_column_with_details_shows_both_forms_of_an_id() {
     let column = "gui.column.format:\"Process\",\"%Cus:kraft.incarnation_id:0:D\"";
     let text = tshark().run(&["-r", &file, "-Y", "kraft.incarnation_id", "-o", column]);
     let first = text.lines().next().map(str::trim);
-    let details = if tshark().run(&["--version"]).contains(" 4.6.") {
+    let details = if *minor_version(&tshark().run(&["--version"])) >= *"4.6" {
         " (iMTeYHbzSR-qG8-v6TG2Qw)"
     } else {
         ""

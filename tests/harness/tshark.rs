@@ -23,6 +23,8 @@ const HOME_PREFIX: &str = "kraft-tshark-";
 /// The variables that locate other plugins, extcap programs and the dictionaries of other protocols. Without those,
 /// tshark starts in less than half the time.
 const UNUSED_FOLDERS: [&str; 3] = ["WIRESHARK_PLUGIN_DIR", "WIRESHARK_EXTCAP_DIR", "WIRESHARK_DATA_DIR"];
+/// The folder in the home folder that these variables name instead.
+const REPLACEMENT_FOLDER: &str = "almost-empty";
 
 /// A tshark, with a home folder of its own that holds the plugin.
 pub(crate) struct Tshark {
@@ -79,6 +81,10 @@ impl Tshark {
         let folder = tshark.home.join(format!(".local/lib/wireshark/plugins/{version}/epan"));
         fs::create_dir_all(&folder).expect("the home folder can be written");
         fs::write(folder.join("kraft.so"), plugin).expect("the home folder can be written");
+        // Wireshark 5.0 installs this dictionary, and prints a line if it is missing.
+        let folder = tshark.home.join(REPLACEMENT_FOLDER).join("json");
+        fs::create_dir_all(&folder).expect("the home folder can be written");
+        fs::write(folder.join("jsonmain.xml"), "<json-dictionary/>").expect("the home folder can be written");
         tshark
     }
 
@@ -288,7 +294,7 @@ impl Tshark {
             .env("HOME", &self.home)
             .env("XDG_CONFIG_HOME", self.home.join(".config"));
         command
-            .envs(UNUSED_FOLDERS.map(|variable| (variable, self.home.join("none"))))
+            .envs(UNUSED_FOLDERS.map(|variable| (variable, self.home.join(REPLACEMENT_FOLDER))))
             .stdin(Stdio::null());
         command
     }

@@ -2,7 +2,6 @@
 
 use kraft_net::{PduKind, detect_foreign_protocol};
 use kraft_protocol::bytes::{DecodeStop, StopReason};
-use kraft_protocol::redact::FILLER;
 use kraft_protocol::schema;
 use kraft_protocol::schema::messages::API_VERSIONS_REQUEST;
 use kraft_protocol::util::Direction;
@@ -143,9 +142,9 @@ fn unknown_api(dissection: &Dissection, connection: &Connection) -> Option<(i16,
     let is_unknown =
         |&(key, version): &(i16, i16)| schema::api(key).is_none_or(|api| !api.versions().contains(version));
     if dissection.body.is_some() && (dissection.has_older_layout || !is_unknown(&dissection.api?)) {
-        // An extract overwrites a forwarded message that was not decoded.
-        let is_real = |(key, _): &(i16, i16)| key.to_be_bytes() != [FILLER; 2];
-        return dissection.undecoded_inner.filter(is_real).filter(is_unknown);
+        // Other bytes are no request: the controller rejects them, or they are the filler of an extract.
+        let is_possible = |&(key, version): &(i16, i16)| key >= 0 && u8::try_from(version).is_ok();
+        return dissection.undecoded_inner.filter(is_possible).filter(is_unknown);
     }
     let api @ (key, _) = dissection.api.filter(is_unknown)?;
     // A version that the server does not offer is no limit of the schema, but a mistake of the client.
