@@ -3,8 +3,6 @@
 use kraft_protocol::schema;
 use kraft_state::State;
 
-use crate::Report;
-
 /// A version of an API that is unknown here, and whose messages exactly fit an older layout.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[non_exhaustive]
@@ -36,26 +34,5 @@ impl NewerVersion {
             })
         });
         versions.collect()
-    }
-}
-
-impl Report {
-    /// `Newer versions were read with the last known layout: Fetch v19, CreateTopics v8 (names and texts hidden).`
-    pub(crate) fn newer_versions_line(&self) -> Option<String> {
-        if self.newer_versions.is_empty() {
-            return None;
-        }
-        let describe = |newer: &NewerVersion| {
-            let limit = if newer.strings_hidden {
-                " (names and texts hidden)"
-            } else {
-                ""
-            };
-            format!("{} v{}{limit}", newer.api, newer.api_version)
-        };
-        let versions = Vec::from_iter(self.newer_versions.iter().map(describe)).join(", ");
-        Some(format!(
-            "Newer versions were read with the last known layout: {versions}."
-        ))
     }
 }

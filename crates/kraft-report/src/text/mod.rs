@@ -5,6 +5,7 @@ pub(crate) mod entry;
 pub(crate) mod layout;
 mod ledger;
 pub(crate) mod lines;
+mod newer_versions;
 pub(crate) mod report;
 pub(crate) mod table;
 
