@@ -556,7 +556,8 @@ fn a_rejected_api_versions_request_gets_a_v0_response() {
     }
     dissection.assert_exchange(valid[0], valid[1]);
     // Wireshark 5.0 takes the SYN for that of a scanner, because it has no options.
-    let (_, after_syn) = text.split_once("</packet>").expect("there are packets");
+    let (syn, after_syn) = text.split_once("</packet>").expect("there are packets");
+    assert!(worst_severity(syn) <= NOTE || syn.contains("scanner detected"), "{syn}");
     assert!(worst_severity(after_syn) <= NOTE, "an expert item above Note");
 }
 
