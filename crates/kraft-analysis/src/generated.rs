@@ -339,7 +339,8 @@ impl<'a> AnnotatedPdu<'a> {
         let state = &self.analysis.state;
         let request = match self.dissection.direction {
             Direction::Response => self.dissection.request,
-            Direction::Request => self.dissection.id.filter(|_| self.has_null_client_id()),
+            Direction::Request if self.has_null_client_id() => self.dissection.id,
+            Direction::Request => None,
         };
         if let Some(client) = request.and_then(|request| state.connection(self.pdu.connection).client_id(request)) {
             sink.add(CLIENT_ID, Shown, Text(&state.names.bytes(client)));

@@ -476,8 +476,10 @@ fn is_produce(bytes: &[u8], max_size: u32, tape: &mut Tape) -> bool {
         return false;
     };
     let size = u32::from_be_bytes([s0, s1, s2, s3]);
-    let layout = api(PRODUCE_REQUEST.key).and_then(|api| api.layout_for(version.into()));
-    let Some(version) = layout.filter(|_| size <= max_size) else {
+    if size > max_size {
+        return false;
+    }
+    let Some(version) = api(PRODUCE_REQUEST.key).and_then(|api| api.layout_for(version.into())) else {
         return false;
     };
     let length = size.saturating_add(4);

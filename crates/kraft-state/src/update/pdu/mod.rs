@@ -193,7 +193,10 @@ impl Dissection {
         if self.kind == PduKind::SaslToken {
             return Some(header::UNDECODED);
         }
-        let body = self.body.filter(|_| !self.has_older_layout)?;
+        if self.has_older_layout {
+            return None;
+        }
+        let body = self.body?;
         [IN_REQUEST, IN_RESPONSE]
             .into_iter()
             .find(|field| field.message == body.id)

@@ -26,10 +26,16 @@ impl DecodedPdu<'_> {
     /// Counts a message that was read with an older layout, and likewise the one inside an Envelope.
     fn record_older_layouts(&self, state: &mut State) {
         let dissection = self.dissection;
-        let outer = dissection.api.filter(|_| dissection.has_older_layout);
-        let inner = dissection.inner.filter(|inner| inner.older_layout().is_some());
-        for api in [outer, inner.map(|inner| inner.api)].into_iter().flatten() {
-            *state.capture.coverage.older_layouts.entry(api).or_default() += 1;
+        let counts = &mut state.capture.coverage.older_layouts;
+        if dissection.has_older_layout
+            && let Some(api) = dissection.api
+        {
+            *counts.entry(api).or_default() += 1;
+        }
+        if let Some(inner) = dissection.inner
+            && inner.older_layout().is_some()
+        {
+            *counts.entry(inner.api).or_default() += 1;
         }
     }
 
