@@ -145,13 +145,24 @@ fn answers_earlier_request(decoded: &DecodedPdu, connection: &Connection) -> boo
 
 /// The API key and version of a message, or of the one inside an Envelope, if it is lost because they are newer than the schema.
 fn unknown_api(dissection: &Dissection, connection: &Connection) -> Option<(i16, i16)> {
-    let is_unknown =
-        |&(key, version): &(i16, i16)| schema::api(key).is_none_or(|api| !api.versions().contains(version));
     if dissection.body.is_some() && (dissection.has_older_layout || !is_unknown(&dissection.api?)) {
-        // Other bytes are no request: the controller rejects them, or they are the filler of an extract.
-        let is_possible = |&(key, version): &(i16, i16)| key >= 0 && u8::try_from(version).is_ok();
-        return dissection.undecoded_inner.filter(is_possible).filter(is_unknown);
+        unknown_inner_api(dissection)
+    } else {
+        unknown_outer_api(dissection, connection)
     }
+}
+
+fn is_unknown(&(key, version): &(i16, i16)) -> bool {
+    schema::api(key).is_none_or(|api| !api.versions().contains(version))
+}
+
+fn unknown_inner_api(envelope: &Dissection) -> Option<(i16, i16)> {
+    // Other bytes are no request: the controller rejects them, or they are the filler of an extract.
+    let is_possible = |&(key, version): &(i16, i16)| key >= 0 && u8::try_from(version).is_ok();
+    envelope.undecoded_inner.filter(is_possible).filter(is_unknown)
+}
+
+fn unknown_outer_api(dissection: &Dissection, connection: &Connection) -> Option<(i16, i16)> {
     let api @ (key, _) = dissection.api.filter(is_unknown)?;
     // A version that the server does not offer is no limit of the schema, but a mistake of the client.
     let is_ruled_out = connection
