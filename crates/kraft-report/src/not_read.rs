@@ -89,6 +89,7 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
     ));
     list.entries.extend(describe_unverified_batches(analysis.state()));
     list.entries.extend(describe_oversized_registrations(analysis.state()));
+    list.entries.extend(describe_hidden_changes(analysis.state()));
     list.add_missing_tcp();
     list.add_clock_faults();
     list.add_mixed_names();
@@ -246,6 +247,17 @@ fn describe_oversized_registrations(state: &State) -> Option<NotRead> {
     )?;
     entry.reason = NotReadReason::Limit;
     Some(entry)
+}
+
+/// The entry for the changes that the rule `change_reverted` cannot judge; `None` if there are none.
+fn describe_hidden_changes(state: &State) -> Option<NotRead> {
+    describe_undecoded(
+        state.capture.coverage.repeated_hidden_changes,
+        ["A response", "responses"],
+        "confirmed yet another change of the same topics or configs. Their names and values are hidden in this newer \
+         version, so it is unknown whether a change keeps being reverted",
+        UPDATE_DEFINITIONS,
+    )
 }
 
 /// The entry for the topic ids that a selection of topics by name has skipped; `None` if there are none.

@@ -4,7 +4,8 @@ use foldhash::HashSet;
 use kraft_protocol::bytes::{FieldValue, FoundValue, StructView};
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, PATTERN_TYPES, RESOURCE_TYPES, enum_name};
-use kraft_protocol::util::{Name, NameKind, NameTable};
+use kraft_protocol::schema::{MessageSpec, hides_strings};
+use kraft_protocol::util::{Direction, Name, NameKind, NameTable};
 use kraft_protocol::views::{
     AclEntry, AlterClientQuotasRequest, AlterClientQuotasResponse, AlterPartitionReassignmentsRequest,
     AlterPartitionReassignmentsResponse, AnyMessage, Body, ConfigChangeRequest, ConfigChangeResponse,
@@ -40,13 +41,6 @@ const REQUESTS: [u16; 19] = [
     ALTER_PARTITION_REASSIGNMENTS_REQUEST.id,
     DELETE_RECORDS_REQUEST.id,
     DELETE_GROUPS_REQUEST.id,
-];
-
-/// The ids of the requests that are only read as an [`AdminRequest`] if they have [hidden names](hidden_names).
-const REQUESTS_IF_HIDDEN: [u16; 3] = [
-    DESCRIBE_CONFIGS_REQUEST.id,
-    DESCRIBE_DELEGATION_TOKEN_REQUEST.id,
-    STREAMS_GROUP_DESCRIBE_REQUEST.id,
 ];
 
 /// The ids of the metadata records that [`add_logged`] reads.
@@ -231,11 +225,10 @@ pub struct AdminRequest {
 }
 
 impl AdminRequest {
-    /// Whether a request is read as one.
+    /// Whether a message is read as one. Any request with hidden names is, because its response cannot tell them either.
     #[inline]
-    pub(crate) fn covers(request: StructView) -> bool {
-        let id = request.message();
-        REQUESTS.contains(&id) || (REQUESTS_IF_HIDDEN.contains(&id) && hidden_names(request).is_some())
+    pub(crate) fn covers(message: &MessageSpec, direction: Direction, version: i16) -> bool {
+        REQUESTS.contains(&message.id) || (direction == Direction::Request && hides_strings((message.key, version)))
     }
 
     /// Reads a request that it [covers](Self::covers).
@@ -333,6 +326,17 @@ pub(crate) fn confirmed(response: StructView, requested: &[ClusterChange], names
         Body::DeleteAclsResponse(response) => deleted_acls(response, names),
         Body::DeleteRecordsResponse(response) => deleted_records(response, names),
         _ => Vec::new(),
+    }
+}
+
+/// Whether a response confirms a new topic or a change of configs. Unlike [`confirmed`], this needs no names.
+pub(crate) fn confirms_topic_or_config(response: StructView) -> bool {
+    let of_configs = |response: ConfigChangeResponse| response.responses().any(|result| result.error_code() == Some(0));
+    match Body::new(response) {
+        Body::CreateTopicsResponse(response) => response.topics().any(|result| result.error_code() == Some(0)),
+        Body::AlterConfigsResponse(response) => of_configs(response.into()),
+        Body::IncrementalAlterConfigsResponse(response) => of_configs(response.into()),
+        _ => false,
     }
 }
 

@@ -2,11 +2,13 @@
 
 use kraft_protocol::util::{FrameRef, PduRef};
 
-use crate::facts::{ChangeSubject, ChangeValue, ClusterChange, Facts, NO_LEADER};
+use crate::facts::{ChangeSubject, ChangeValue, ClusterChange, Facts, NO_LEADER, Subject};
+use crate::model::capture::coverage::count_with_example;
 use crate::model::partition::replicas::PartitionChange;
 use crate::model::timeline::changes::Change;
 use crate::model::timeline::cluster_changes::Author;
 use crate::state::{State, Transition};
+use crate::thresholds::REPEATED;
 
 impl State {
     /// Records a change that the newest PDU, a `response`, confirms. It may have taken effect before that response.
@@ -15,6 +17,14 @@ impl State {
             .request
             .and_then(|request| self.capture.pdus.frame_ref(request));
         self.record_change(change, Some(Author::of(response)), response.pdu_ref(), requested);
+    }
+
+    /// Records that a `response` confirms a change whose names are hidden. If such changes repeat, they may be reverts.
+    pub(super) fn record_hidden_change(&mut self, names: Subject, response: &Facts) {
+        let changes = &mut self.timeline.cluster_changes;
+        if changes.count_hidden(names, response.is_forwarded) >= REPEATED {
+            count_with_example(&mut self.capture.coverage.repeated_hidden_changes, response.frame);
+        }
     }
 
     /// Records a change that the newest PDU shows without its author, as the metadata log does.

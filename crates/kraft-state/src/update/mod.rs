@@ -173,7 +173,9 @@ fn apply_content(facts: &Facts, state: &mut State) -> RequestInfo {
         MessageContent::Other if LOOKUP_REQUESTS.contains(&facts.kind.id) => {
             return client::on_lookup_request(facts, state);
         }
-        MessageContent::Other if admin::AdminRequest::covers(facts.message) && facts.is_complete => {
+        MessageContent::Other
+            if admin::AdminRequest::covers(facts.kind, facts.direction, facts.version) && facts.is_complete =>
+        {
             return RequestInfo::Admin(Box::new(admin::AdminRequest::read(facts.message, &state.names)));
         }
 
@@ -227,6 +229,12 @@ fn apply_other(facts: &Facts, state: &mut State) -> RequestInfo {
         merge_named_topics(facts.id, state);
         for change in admin::confirmed(facts.message, &request.changes, &state.names) {
             state.record_requested_change(change, facts);
+        }
+        if let Some(names) = request.hidden_names
+            && !request.is_validation
+            && admin::confirms_topic_or_config(facts.message)
+        {
+            state.record_hidden_change(names, facts);
         }
     }
     RequestInfo::Other

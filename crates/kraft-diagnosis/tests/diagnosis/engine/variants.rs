@@ -260,7 +260,7 @@ fn a_fault_keeps_its_verdict_and_its_rules_in_the_next_release() {
     // The rules `too_few_brokers` and `change_reverted` need names that are hidden in these versions.
     expect![[r#"
         all-apis-denied.pcap.zst: (Problems, {"access_denied", "request_failed", "requests_retried"})
-        config-reverted.pcap.zst: (Ok, {})
+        config-reverted.pcap.zst: (Incomplete, {})
     "#]]
     .assert_eq(&String::from_iter(
         results.into_iter().filter_map(|(_, difference)| difference),

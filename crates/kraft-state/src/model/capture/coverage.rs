@@ -30,6 +30,8 @@ pub struct Coverage {
 
     /// The number of messages that were read with an older layout, for each API key and version. Few such versions can fit.
     pub older_layouts: BTreeMap<(i16, i16), u64>,
+    /// The number of changes that may be reverts, but whose names and values are hidden, and the frame of the first one.
+    pub repeated_hidden_changes: Option<(u64, u32)>,
 
     /// The number of segments that were captured after their acknowledgment, and the frame of the first one.
     pub late_segments: Option<(u64, u32)>,

@@ -10,7 +10,7 @@ use foldhash::quality::FixedState;
 use kraft_protocol::util::{BoundedMap, Cache, FrameRef, Name, NameTable, PduRef, Timestamp};
 
 use super::changes::ClusterChangeId;
-use crate::facts::{ChangeSubject, ChangeValue, ClientKey, ClusterChange, Facts};
+use crate::facts::{ChangeSubject, ChangeValue, ClientKey, ClusterChange, Facts, Subject};
 use crate::thresholds::{SAME_EVENT, TRANSIT};
 
 /// The maximum number of changes that are stored.
@@ -113,6 +113,8 @@ pub struct ClusterChanges {
     folded: BoundedMap<ClusterChangeId, (RecordedChange, PduRef), MAX_FOLDED>,
     latest: Cache<ChangeSubject, LatestValue, MAX_SUBJECTS>,
     bursts: Cache<BurstKey, Burst, MAX_BURSTS>,
+    /// The number of changes with the same hidden names. Those in Envelopes are counted apart, since they may be copies.
+    hidden: Cache<(Subject, bool), u32, MAX_SUBJECTS>,
     next_id: u32,
 }
 
@@ -189,6 +191,13 @@ impl ClusterChanges {
         let is_revert =
             !is_edit && previous != Some(value) && latest.is_some_and(|latest| latest.previous == Some(value));
         Some(ListedChange { id, is_revert })
+    }
+
+    /// Counts a change whose names are hidden, and returns how many have had these names.
+    pub(crate) fn count_hidden(&mut self, names: Subject, is_forwarded: bool) -> u32 {
+        let count = self.hidden.get_or_insert_with((names, is_forwarded), || 0);
+        *count = count.saturating_add(1);
+        *count
     }
 
     /// Stores a change and returns its id. If its burst already has the maximum number of listed changes, it is
