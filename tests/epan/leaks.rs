@@ -34,6 +34,9 @@ const TREE_ITEM_LIMIT: usize = 200;
 const MAX_FAILING_ITEMS: usize = 70;
 /// The number of items in the lower layers and the empty filler, which depends on the Wireshark version.
 const LOWER_LAYER_ITEMS: std::ops::Range<usize> = 105..130;
+/// The number of items after a message, so that each frame exceeds the limit. Wireshark 5.0.1 aborts if a frame has exactly
+/// as many items as are allowed, because it then adds `frame.encoding` outside of any `TRY`.
+const TRAILING_ITEMS: usize = LOWER_LAYER_ITEMS.end - LOWER_LAYER_ITEMS.start + MAX_FAILING_ITEMS;
 /// Every n-th item fails. The index of the exchange determines the first one.
 const STRIDE: usize = 3;
 
@@ -196,12 +199,22 @@ fn sweep_capture(exchanges: &[Exchange]) -> Vec<u8> {
             writer.send(
                 &mut line,
                 End::Client,
-                &[&filler_request(filler_items)[..], &request.captured.bytes].concat(),
+                &[
+                    &filler_request(filler_items)[..],
+                    &request.captured.bytes,
+                    &filler_request(TRAILING_ITEMS),
+                ]
+                .concat(),
             );
             writer.send(
                 &mut line,
                 End::Server,
-                &[&filler_response(filler_items)[..], &response.captured.bytes].concat(),
+                &[
+                    &filler_response(filler_items)[..],
+                    &response.captured.bytes,
+                    &filler_response(TRAILING_ITEMS),
+                ]
+                .concat(),
             );
         }
     }
