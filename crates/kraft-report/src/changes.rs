@@ -1,7 +1,7 @@
 //! The sentences that describe state changes in the list of events.
 
 use kraft_diagnosis::checks::{change_subject, counted};
-use kraft_diagnosis::{Argument, Sentence, say, seconds};
+use kraft_diagnosis::{Argument, Sentence, node_id, say, seconds};
 use kraft_state::facts::admin::MAX_REQUESTED;
 use kraft_state::facts::{ChangeSubject, ChangeValue, ClientKey, ClusterChange, VoterChange};
 use kraft_state::{
@@ -17,10 +17,18 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
             let process = state.cluster.brokers.process(process)?;
             let id = process.node.id;
             let epoch = process.accepted.map_or(-1, |(_, epoch)| epoch);
-            say!("Broker {id} was accepted with broker epoch {epoch}", id, epoch)
+            say!(
+                "Broker {id} was accepted with broker epoch {epoch}",
+                id = node_id(id),
+                epoch
+            )
         }
         RegistrationRejected { process, error } => describe_rejection(state.cluster.brokers.process(process)?, error),
-        Broker(id, change) => say!("Broker {id} {does}", id, does = describe_broker_change(change)?),
+        Broker(id, change) => say!(
+            "Broker {id} {does}",
+            id = node_id(id),
+            does = describe_broker_change(change)?
+        ),
         Group(group, GroupChange::Joined(client)) => say!("{client} joined group {group}", client, group),
         Group(group, GroupChange::Left(client)) => say!("{client} left group {group}", client, group),
         Group(group, GroupChange::Rebalanced) => say!("Group {group} rebalanced", group),
@@ -30,17 +38,22 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
             let node = round.candidate;
             let kind = vote_kind(round);
             let epoch = round.epoch;
-            say!("Node {node} requested {kind}s in epoch {epoch}", node, kind, epoch)
+            say!(
+                "Node {node} requested {kind}s in epoch {epoch}",
+                node = node_id(node),
+                kind,
+                epoch = i64::from(epoch)
+            )
         }
         VoteCast { vote, voter, granted } => describe_vote(vote, voter, granted),
         LeaderElected {
             node, epoch, before, ..
         } => {
-            let after = before.map(|before| say!(", after node {before}", before));
+            let after = before.map(|before| say!(", after node {before}", before = node_id(before)));
             say!(
                 "Node {node} is the quorum leader in epoch {epoch}{after}",
-                node,
-                epoch,
+                node = node_id(node),
+                epoch = i64::from(epoch),
                 after
             )
         }
@@ -55,13 +68,16 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
         }
         SnapshotRequested { node, end } => say!(
             "Node {node} requested the metadata snapshot that ends at offset {end}",
-            node,
+            node = node_id(node),
             end
         ),
-        DuplicateFetchStarted { node } => say!("A second process with node.id {node} fetches the metadata log", node),
+        DuplicateFetchStarted { node } => say!(
+            "A second process with node.id {node} fetches the metadata log",
+            node = node_id(node)
+        ),
         FetchStarted { node, offset } => say!(
             "Node {node} started fetching the metadata log at offset {offset}",
-            node,
+            node = node_id(node),
             offset
         ),
     };
@@ -105,8 +121,8 @@ fn describe_new_value(change: &ClusterChange) -> Sentence {
     use ChangeValue::*;
     let subject = change_subject(change.subject);
     match (change.subject, &change.value) {
-        (Voter(node), Deleted) => say!("Node {node} was removed from the voters", node),
-        (Voter(node), _) => say!("Node {node} was added to the voters", node),
+        (Voter(node), Deleted) => say!("Node {node} was removed from the voters", node = node_id(node)),
+        (Voter(node), _) => say!("Node {node} was added to the voters", node = node_id(node)),
         (Leader(target), Deleted) => say!("Partition {target} lost its leader", target),
         (Leader(target), &Number(id)) => say!("Broker {id} became the leader of {target}", id, target),
         (LogStart(target), &Number(offset)) => {
@@ -157,7 +173,7 @@ fn describe_registration_request(process: &BrokerProcess) -> Sentence {
         .map(|id| say!(", incarnation {process}", process = Argument::Process(id)));
     say!(
         "Broker {id} requested registration{host}{process}{cluster}",
-        id,
+        id = node_id(id),
         host,
         process,
         cluster
@@ -170,12 +186,17 @@ fn describe_rejection(process: &BrokerProcess, error: i64) -> Sentence {
         .incarnation
         .map(|id| say!(" (incarnation {process})", process = Argument::Process(id)));
     let error = Argument::Error(error);
-    say!("Broker {id}{process} was rejected: {error}", id, process, error)
+    say!(
+        "Broker {id}{process} was rejected: {error}",
+        id = node_id(id),
+        process,
+        error
+    )
 }
 
 fn describe_vote(round: ElectionRound, voter: Option<i32>, granted: bool) -> Sentence {
     let voter = match voter {
-        Some(voter) => say!("Node {voter}", voter),
+        Some(voter) => say!("Node {voter}", voter = node_id(voter)),
         None => say!("A node"),
     };
     let does = if granted { "granted" } else { "rejected" };
@@ -183,9 +204,9 @@ fn describe_vote(round: ElectionRound, voter: Option<i32>, granted: bool) -> Sen
         "{voter} {does} the {kind} request from node {candidate} in epoch {epoch}",
         voter,
         does,
-        candidate = round.candidate,
+        candidate = node_id(round.candidate),
         kind = vote_kind(round),
-        epoch = round.epoch
+        epoch = i64::from(round.epoch)
     )
 }
 
@@ -196,9 +217,9 @@ const fn vote_kind(round: ElectionRound) -> &'static str {
 /// Describes a change of the voters, with the verb for its kind.
 fn describe_voter_change(node: i32, change: VoterChange, [add, remove, update]: [&'static str; 3]) -> Sentence {
     match change {
-        VoterChange::Add => say!("{add} node {node} to the voters", add, node),
-        VoterChange::Remove => say!("{remove} node {node} from the voters", remove, node),
-        VoterChange::Update => say!("{update} the voter entry of node {node}", update, node),
+        VoterChange::Add => say!("{add} node {node} to the voters", add, node = node_id(node)),
+        VoterChange::Remove => say!("{remove} node {node} from the voters", remove, node = node_id(node)),
+        VoterChange::Update => say!("{update} the voter entry of node {node}", update, node = node_id(node)),
     }
 }
 

@@ -241,7 +241,7 @@ impl Tally {
             _ if attempts == 1 => "at least once".into(),
             _ => "repeatedly".into(),
         };
-        words.with_value("often", often)
+        words.with_count(often)
     }
 }
 
@@ -488,7 +488,7 @@ impl<'a> EntryBuilder<'a> {
     fn remedy(&self, problem: &LoggedFinding) -> RedactableText {
         let names = &self.state.names;
         let mut remedy = build_text(|out| problem.finding.remedy.write(names, out));
-        let topic = problem.finding.text.target().map(|target| target.topic);
+        let topic = problem.finding.concerns().target().map(|target| target.topic);
         let note = match topic.map(|topic| (topic, self.inferred_ids.get(&topic))) {
             Some((topic, Some(&id))) => say!(
                 "The name {topic} of topic id {id} is inferred from the committed offsets",
@@ -517,7 +517,7 @@ impl<'a> EntryBuilder<'a> {
             [] | [Component::Partition(_), ..] => false,
             [party] => {
                 let id = party.client().and_then(|client| client.id);
-                group.main().described().finding.text.names_party()
+                group.main().described().finding.concerns().names_client
                     && id.is_some_and(|id| self.shared_ids.contains(&id))
             }
             _ => true,
@@ -593,9 +593,9 @@ fn named_values(problem: &JudgedEpisode, tally: &Tally, names: &NameTable) -> Ce
     let symptom = problem.symptom.as_ref().map(|symptom| tally.words_of(symptom));
     let headline = tally.words_of(&problem.headline);
     let mut arguments = BTreeMap::new();
-    arguments.extend(symptom.iter().flat_map(Sentence::values));
-    arguments.extend(problem.headline.finding.remedy.values());
-    arguments.extend(headline.values());
+    arguments.extend(symptom.iter().flat_map(Sentence::named_values));
+    arguments.extend(problem.headline.finding.remedy.named_values());
+    arguments.extend(headline.named_values());
     arguments
         .into_iter()
         .filter(|(name, _)| !name.is_empty())
@@ -640,7 +640,7 @@ pub(crate) fn label(logged: &LoggedFinding, [broker, node]: [&str; 2]) -> Option
     } else {
         node
     };
-    (logged.finding.rule.expert_item != Some(ExpertTarget::LogRecord) && !logged.finding.text.names_node(id))
+    (logged.finding.rule.expert_item != Some(ExpertTarget::LogRecord) && !logged.finding.concerns().nodes.contains(&id))
         .then(|| format!("{kind} {id}: "))
 }
 
@@ -662,7 +662,7 @@ fn write_targets(group: &EntryGroup, names: &NameTable, out: &mut RedactableText
     for target in group
         .members
         .iter()
-        .filter_map(|member| member.headline.finding.text.target())
+        .filter_map(|member| member.headline.finding.concerns().target())
     {
         if known.insert((names.namespaces().original(target.topic), target.partition)) {
             targets.push(target);

@@ -186,7 +186,7 @@ enum EventKey {
 impl EventKey {
     fn for_finding(logged: &LoggedFinding) -> EventKey {
         let who = logged.origin.affected();
-        let is_unnamed_client = who.client().is_some() && !logged.finding.text.names_party();
+        let is_unnamed_client = who.client().is_some() && !logged.finding.concerns().names_client;
         EventKey::Finding {
             text_hash: logged.text_hash,
             party: if is_unnamed_client { None } else { Some(who.as_node()) },
@@ -572,11 +572,11 @@ impl EventLog {
     /// names a different user.
     fn key_for_user(&mut self, logged: &LoggedFinding, log: &ExpertLog) -> EventKey {
         let key = EventKey::for_finding(logged);
-        let Some(user) = logged.finding.text.user() else {
+        let Some(user) = logged.finding.concerns().user else {
             return key;
         };
         let shown = match self.events.get_mut(&key).map(|event| &event.source) {
-            Some(EventSource::Finding(first)) => log.get(*first).and_then(|first| first.finding.text.user()),
+            Some(EventSource::Finding(first)) => log.get(*first).and_then(|first| first.finding.concerns().user),
             _ => None,
         };
         if shown.is_none_or(|shown| shown == user) {

@@ -5,7 +5,8 @@
 use foldhash::HashSet;
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{
-    Argument, Certainty, Citation, Component, Engine, Finding, FindingOrigin, JudgedEpisode, Location, Sentence, say,
+    Argument, Certainty, Citation, Component, Engine, Finding, FindingOrigin, JudgedEpisode, Location, Sentence,
+    node_id, say,
 };
 use kraft_protocol::schema;
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, OrderBy, PduId, RedactableText};
@@ -352,7 +353,7 @@ fn advertisement(origin: &FindingOrigin, state: &State) -> Option<Citation> {
     let found = state.advertiser_of(origin.attributes.server?)?;
     let reason = say!(
         "Broker {id} advertises {address}",
-        id = found.broker?,
+        id = node_id(found.broker?),
         address = found.address
     );
     Some(Citation::new(advertised.responses(found.address)?.first, reason))
@@ -564,12 +565,12 @@ fn requester_name(requester: Requester, state: &State) -> Option<Sentence> {
             let process = state.cluster.brokers.process(id)?;
             let listener = process.listener;
             let at = listener.is_known().then(|| say!(" at {listener}", listener));
-            Some(say!("broker {broker}{at}", broker = process.node.id, at))
+            Some(say!("broker {broker}{at}", broker = node_id(process.node.id), at))
         }
         Requester::Node(id) => {
             let node = state.cluster.quorum_nodes.get(id)?;
             let second = if node.is_duplicate { ", second process" } else { "" };
-            Some(say!("node {id}{second}", id = node.node, second))
+            Some(say!("node {id}{second}", id = node_id(node.node), second))
         }
     }
 }

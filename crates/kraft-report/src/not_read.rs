@@ -313,7 +313,7 @@ impl NotReadList<'_> {
         }
         let text = say!(
             "More requests wait at a proxy than can be matched with their copies, so up to {count} are counted twice",
-            count = count as i64
+            count
         );
         let remedy = "Keep only one leg of the proxy (tshark -Y ... -w)";
         self.push(NotReadReason::Limit, count, text, remedy);
@@ -368,7 +368,7 @@ impl NotReadList<'_> {
             1 => say!("A connection to {server} is encrypted", server),
             _ => say!(
                 "{count} connections are encrypted, the first one to {server}",
-                count = count as i64,
+                count,
                 server
             ),
         };
@@ -383,15 +383,11 @@ impl NotReadList<'_> {
         let (subject, example) = match (count, self.account.tls_connections) {
             (1, 1) => (say!("The TLS connection to {server} has ", server), None),
             (1, all) => (
-                say!("1 of {all} connections has ", all = all as i64),
+                say!("1 of {all} connections has ", all),
                 Some(say!("It goes to {server}", server)),
             ),
             (_, all) => (
-                say!(
-                    "{count} of {all} connections have ",
-                    count = count as i64,
-                    all = all as i64
-                ),
+                say!("{count} of {all} connections have ", count, all),
                 Some(say!("The first one goes to {server}", server)),
             ),
         };
@@ -419,7 +415,7 @@ impl NotReadList<'_> {
             ),
             _ => say!(
                 "{count} TLS records could not be decrypted, some on a connection to {server} whose other records were",
-                count = count as i64,
+                count,
                 server
             ),
         };
@@ -450,7 +446,7 @@ impl NotReadList<'_> {
     fn share_of_connections(&self, count: u64) -> Sentence {
         match self.account.connections {
             1 => say!("the only connection"),
-            all => say!("{count} of {all} connections", count = count as i64, all = all as i64),
+            all => say!("{count} of {all} connections", count, all),
         }
     }
 
@@ -475,7 +471,7 @@ impl NotReadList<'_> {
     fn add_missing(&mut self, count: u64) {
         let places = match count {
             1 => say!("one place"),
-            _ => say!("{count} places", count = count as i64),
+            _ => say!("{count} places", count),
         };
         let text = say!(
             "Packets are missing from the capture in {places}. The receiver acknowledged them, so they were dropped by the capture, not by the network",
@@ -489,7 +485,7 @@ impl NotReadList<'_> {
     fn add_not_reassembled(&mut self, count: u64) {
         let text = say!(
             "Messages are incomplete in {count} of the connections, and cannot be reassembled without TCP headers",
-            count = count as i64
+            count
         );
         let remedy = "Use the original capture. An export of PDUs may end at the first message over 256 KiB";
         self.push(NotReadReason::PacketsMissing, count, text, remedy);
@@ -511,7 +507,7 @@ impl NotReadList<'_> {
     fn add_unrecognized(&mut self, unread: UnreadBytes) {
         let amount = match unread.bytes {
             1 => say!("A byte"),
-            bytes => say!("{bytes} bytes", bytes = bytes as i64),
+            bytes => say!("{bytes} bytes", bytes),
         };
         let text = say!(
             "{amount} could not be read as Kafka requests or their responses, on {which}",
@@ -545,7 +541,7 @@ impl NotReadList<'_> {
             1 => say!("A message on a connection to {server} was never completed", server),
             _ => say!(
                 "{count} messages were never completed, the first one on a connection to {server}",
-                count = count as i64,
+                count,
                 server
             ),
         };
@@ -659,7 +655,7 @@ impl NotReadList<'_> {
         if let Some(steps) = clock.steps_back {
             let how_often = match steps.count {
                 1 => say!(""),
-                count => say!(" {count} times, first", count = count as i64),
+                count => say!(" {count} times, first", count),
             };
             let text = say!(
                 "The clock steps back{how_often} by {size} at frame {frame}, so durations across that frame are unknown",
@@ -694,7 +690,7 @@ impl NotReadList<'_> {
             1 => say!("Frame {frame} comes after its own ACK", frame),
             _ => say!(
                 "{count} segments come after their own ACKs, first frame {frame}",
-                count = count as i64,
+                count,
                 frame
             ),
         };
@@ -709,7 +705,7 @@ impl NotReadList<'_> {
             let text = say!(
                 "The report lists only its first {limit} entries, and leaves out {count}",
                 limit = MAX_ENTRIES,
-                count = count as i64
+                count
             );
             self.push(NotReadReason::Limit, count, text, self.advice_to_split());
         }
@@ -724,7 +720,7 @@ impl NotReadList<'_> {
             "The capture has more {what} than the limit of {limit}, so {count} had to be evicted",
             what,
             limit,
-            count = count as i64
+            count
         );
         self.push(NotReadReason::Limit, count, text, self.advice_to_split());
     }
@@ -733,7 +729,7 @@ impl NotReadList<'_> {
         let text = say!(
             "The messages in transit need more than the limit of {limit} MB, so {count} had to be evicted",
             limit = limits::TRANSIT_BYTES / 1_000_000,
-            count = count as i64
+            count
         );
         let remedy = "Keep only some hosts (tshark -Y ... -w), or use the plugin, which has no such limit";
         self.push(NotReadReason::Limit, count, text, remedy);
@@ -745,18 +741,14 @@ fn connections_to(count: u64, first: UnreadExample) -> Sentence {
     let server = first.server;
     match count {
         1 => say!("a connection to {server}", server),
-        _ => say!(
-            "{count} connections, the first one to {server}",
-            count = count as i64,
-            server
-        ),
+        _ => say!("{count} connections, the first one to {server}", count, server),
     }
 }
 
 fn messages_have(count: u64) -> Sentence {
     match count {
         1 => say!("A message has"),
-        _ => say!("{count} messages have", count = count as i64),
+        _ => say!("{count} messages have", count),
     }
 }
 

@@ -1,7 +1,7 @@
 //! The entries of the report, by the row of a table that they belong to. So a table cannot contradict the report.
 
 use foldhash::HashMap;
-use kraft_diagnosis::{Argument, Component, ComponentKind, ConnectionOutcome, Diagnosis, JudgedEpisode, Status};
+use kraft_diagnosis::{Component, ComponentKind, ConnectionOutcome, Diagnosis, JudgedEpisode, Status};
 use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{Endpoint, Name};
 use kraft_state::facts::{ClientKey, TopicPartition};
@@ -118,7 +118,7 @@ fn owners(problem: &JudgedEpisode, state: &State) -> SmallVec<RowOwner, 8> {
         .component
         .target()
         .or(problem.headline.origin.attributes.target)
-        .or(problem.headline.finding.text.target());
+        .or(problem.headline.finding.concerns().target());
     let topic = target.map(|target| target.topic);
 
     let mut owners = SmallVec::new();
@@ -153,18 +153,11 @@ fn owners(problem: &JudgedEpisode, state: &State) -> SmallVec<RowOwner, 8> {
 }
 
 /// The partitions in which a problem has damaged the records of producers.
-fn damaged_partitions(problem: &JudgedEpisode) -> SmallVec<TopicPartition, 1> {
+fn damaged_partitions(problem: &JudgedEpisode) -> SmallVec<TopicPartition, 2> {
     match (problem.component, &problem.symptom) {
         (Component::Partition(target) | Component::Producer(_, target), _) if problem.is_damage() => [target].into(),
         // Rejected records have one episode for their topic.
-        (Component::Client(..), Some(symptom)) if problem.is_remainder() => {
-            let values = symptom.finding.text.values().into_iter();
-            let as_target = |(_, value): (_, &Argument)| match value {
-                Argument::Target(target) => Some(*target),
-                _ => None,
-            };
-            values.filter_map(as_target).collect()
-        }
+        (Component::Client(..), Some(symptom)) if problem.is_remainder() => symptom.finding.concerns().targets,
         _ => SmallVec::new(),
     }
 }

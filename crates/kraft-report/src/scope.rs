@@ -4,7 +4,7 @@
 use std::io;
 
 use foldhash::HashSet;
-use kraft_diagnosis::{Argument, Component, ComponentKind, JudgedEpisode, LoggedFinding};
+use kraft_diagnosis::{Component, ComponentKind, JudgedEpisode, LoggedFinding};
 use kraft_protocol::util::text::write_text;
 use kraft_protocol::util::{Name, NameKind, RedactableText, TextSink, similar_names};
 use kraft_state::facts::ClientKey;
@@ -118,16 +118,12 @@ impl Labels {
         if is_of_cluster(component) {
             return SmallVec::from([own]);
         }
-        let target = logged.origin.attributes.target.or(logged.finding.text.target());
+        let concerned = logged.finding.concerns();
+        let target = logged.origin.attributes.target.or(concerned.target());
         if let (None, Some(target)) = (own.topic, target) {
             own = own.with_topic(target.topic, state);
         }
-        for (_, argument) in logged.finding.text.values() {
-            match *argument {
-                Argument::Name(name) if name.kind() == NameKind::Group => own.group = own.group.or(Some(name)),
-                _ => {}
-            }
-        }
+        own.group = own.group.or(concerned.groups.first().copied());
         let affected = logged.affected().filter_map(Component::client);
         affected.map(|client| own.with_client(client)).chain([own]).collect()
     }

@@ -4,8 +4,7 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 
 use foldhash::HashSet;
-use kraft_diagnosis::{Argument, Component, Diagnosis, EntryGroup, JudgedCapture, JudgedEpisode};
-use kraft_protocol::util::NameKind;
+use kraft_diagnosis::{Component, Diagnosis, EntryGroup, JudgedCapture, JudgedEpisode};
 use kraft_report::{Entry, Labels, Narrowing, Report, Scope};
 use kraft_state::{State, tls_servers};
 
@@ -203,16 +202,13 @@ impl<'a> StreamSelection<'a> {
 
     /// Adds the connections between the nodes if the problem's headline mentions a node, and notes its host names.
     fn add_mentioned(&mut self, problem: &JudgedEpisode) {
-        let mut hosts = Vec::new();
-        for (_, argument) in problem.headline.finding.text.values() {
-            match *argument {
-                Argument::Node(_) | Argument::Nodes(_) => self.map.add_nodes(&mut self.streams),
-                Argument::Machine(server) => hosts.push(self.state.host_name_of(server).unwrap_or(server.host)),
-                Argument::Name(name) if name.kind() == NameKind::Host => hosts.push(name),
-                _ => {}
-            }
+        let concerned = problem.headline.finding.concerns();
+        if !concerned.nodes.is_empty() || !concerned.listed_nodes.is_empty() {
+            self.map.add_nodes(&mut self.streams);
         }
-        for host in hosts {
+        let servers = concerned.servers.into_iter();
+        let of_servers = servers.map(|server| self.state.host_name_of(server).unwrap_or(server.host));
+        for host in of_servers.chain(concerned.hosts) {
             self.host_names
                 .insert(self.state.names.bytes(host).to_ascii_lowercase());
         }

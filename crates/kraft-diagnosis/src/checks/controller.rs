@@ -23,7 +23,7 @@ use super::storage;
 use super::words::{super_user, the_client};
 use crate::{
     Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finding, FindingOrigin, JoinStep, LIKELY,
-    Persistence, Recorder, Rule, api_name, rules, say,
+    Persistence, Recorder, Rule, api_name, node_id, rules, say,
 };
 
 rules! {
@@ -129,8 +129,8 @@ fn failure(context: &Context, sender: Component, code: i64) -> Failure {
     // Any controller may return a passing error while the leader changes.
     let server = if grace.is_none() { Some(facts.server) } else { None };
     let who = match sender {
-        Component::Broker(NodeId { id, .. }) => say!("Broker {id}", id),
-        Component::Node(NodeId { id, .. }) => say!("Node {id}", id),
+        Component::Broker(NodeId { id, .. }) => say!("Broker {id}", id = node_id(id)),
+        Component::Node(NodeId { id, .. }) => say!("Node {id}", id = node_id(id)),
         _ => the_client(facts.client),
     };
     let text = say!(
@@ -192,7 +192,12 @@ fn common_cause(context: &Context, code: i64, range: ByteRange) -> Option<Findin
     if facts.kind.id == BROKER_REGISTRATION_RESPONSE.id {
         return Some(cause);
     }
-    let key = (facts.server, facts.kind.key, cause.text.wording(), cause.text.user());
+    let key = (
+        facts.server,
+        facts.kind.key,
+        cause.text.wording(),
+        cause.concerns().user,
+    );
     Some(cause.once_per(key))
 }
 
@@ -278,7 +283,7 @@ fn not_controller(context: &Context, range: ByteRange) -> Finding {
     let cause = say!("{server} is not the active controller", server);
     match cluster.and_then(|cluster| context.state.last_leader(cluster)) {
         Some(Leader { node, pdu, .. }) => {
-            let remedy = say!("The last leader seen here was node {node}", node);
+            let remedy = say!("The last leader seen here was node {node}", node = node_id(node));
             NOT_ACTIVE.at(range, cause, remedy).citing(pdu)
         }
         None => NOT_ACTIVE.at(range, cause, "The sender will try another one"),
@@ -289,7 +294,7 @@ fn not_controller(context: &Context, range: ByteRange) -> Finding {
 fn not_leader(context: &Context, range: ByteRange) -> Finding {
     let claim = context.facts.quorum_message.and_then(|(message, _)| message.leader);
     let detail = claim.map(|claim| match claim.node {
-        Some(leader) => say!(": node {leader} is", leader),
+        Some(leader) => say!(": node {leader} is", leader = node_id(leader)),
         None => say!(", and knows of no leader"),
     });
     let cause = say!(

@@ -3,7 +3,7 @@
 use kraft_protocol::util::Endpoint;
 use kraft_state::facts::RegistrationOrigin;
 
-use crate::{Sentence, say};
+use crate::{Sentence, node_id, say};
 
 /// The remedy for two nodes with one id. The capture does not tell which of them has the data.
 pub(crate) const CHANGE_ONE: &str = "Find the node that has this id's data in log.dirs. It keeps the id, even if it \
@@ -13,8 +13,13 @@ pub(crate) const CHANGE_ONE: &str = "Find the node that has this id's data in lo
 /// The text for two brokers with one id, with their addresses if the capture tells them apart.
 pub(crate) fn same_id(id: i32, machines: Option<[Endpoint; 2]>) -> Sentence {
     match machines {
-        Some([one, other]) => say!("Two brokers have node.id {id}: {one} and {other}", id, one, other),
-        None => say!("Two brokers have node.id {id}", id),
+        Some([one, other]) => say!(
+            "Two brokers have node.id {id}: {one} and {other}",
+            id = node_id(id),
+            one,
+            other
+        ),
+        None => say!("Two brokers have node.id {id}", id = node_id(id)),
     }
 }
 

@@ -8,7 +8,7 @@ use kraft_state::facts::{
 use kraft_state::{ClientRole, State};
 
 use super::context::Context;
-use crate::{Argument, Sentence, measured, say};
+use crate::{Argument, Sentence, measured, node_id, say};
 
 /// The sender of a request, with its SASL user if that is known: `Client shop (user alice)`.
 pub(crate) fn sender_with_user(context: &Context) -> Sentence {
@@ -140,7 +140,7 @@ pub fn change_subject(subject: ChangeSubject) -> Sentence {
         ChangeSubject::Replicas(target) => say!("The replica list of {target}", target),
         ChangeSubject::Leader(target) => say!("The leader of {target}", target),
         ChangeSubject::Isr(target) => say!("The ISR of {target}", target),
-        ChangeSubject::Voter(node) => say!("Voter {node}", node),
+        ChangeSubject::Voter(node) => say!("Voter {node}", node = node_id(node)),
         ChangeSubject::Voters => say!("The voter set"),
     }
 }

@@ -177,7 +177,7 @@ pub(crate) fn group_by_cause<'a>(problems: impl IntoIterator<Item = &'a JudgedEp
     let mut first_users = HashMap::default();
     for problem in problems {
         let wording = problem.headline.finding.text.wording();
-        let user = problem.headline.finding.text.user();
+        let user = problem.headline.finding.concerns().user;
         let other_user = user.filter(|user| first_users.entry(wording).or_insert(*user) != user);
         let index = *indexes.entry((wording, other_user)).or_insert(groups.len());
         if index == groups.len() {

@@ -8,11 +8,11 @@ use kraft_state::{ServerKind, State, is_like_broker};
 
 use super::entry_group::EntryGroup;
 use super::judged_episode::JudgedEpisode;
-use crate::say;
 use crate::vocabulary::component::{Component, Status};
 use crate::vocabulary::join_step::JoinStep;
 use crate::vocabulary::sentence::Sentence;
 use crate::vocabulary::settings::Audience;
+use crate::{node_id, say};
 
 /// The nodes that an entry keeps from joining.
 pub struct StuckNodes {
@@ -62,7 +62,7 @@ fn stuck_node(problem: &JudgedEpisode, state: &State) -> Option<(Sentence, JoinS
         Component::Quorum(_) => (None, say!("the quorum")),
         Component::Broker(node) => (Some(node.id), problem.component.name()),
         component => match component.node_id() {
-            Some(id) => (Some(id), say!("node {id}", id)),
+            Some(id) => (Some(id), say!("node {id}", id = node_id(id))),
             None => connecting_node(problem, state)?,
         },
     };

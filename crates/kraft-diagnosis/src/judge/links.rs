@@ -1,7 +1,7 @@
 //! The entities that problems have in common, by which one can follow from another.
 
 use foldhash::HashSet;
-use kraft_protocol::util::{Endpoint, Name, NameKind, is_loopback};
+use kraft_protocol::util::{Endpoint, Name, is_loopback};
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{ClientRole, HostSet, State};
 
@@ -10,7 +10,7 @@ use super::judged_episode::JudgedEpisode;
 use crate::engine::failure::Detail;
 use crate::vocabulary::component::{Component, ComponentKind, Status};
 use crate::vocabulary::finding::FindingOrigin;
-use crate::vocabulary::sentence::{Argument, Certainty};
+use crate::vocabulary::sentence::Certainty;
 
 /// The address and the node at which a problem shows, as far as they are known.
 fn place_of(problem: &JudgedEpisode, state: &State) -> [Option<Entity>; 2] {
@@ -178,23 +178,17 @@ impl Links {
             } = explained.origin;
             self.named.extend(component.node_id().map(Entity::Node));
             self.named.extend(attributes.target.map(Entity::Partition));
-            for (_, argument) in explained.finding.text.values() {
-                match *argument {
-                    Argument::Node(id) => _ = self.named.insert(Entity::Node(id)),
-                    Argument::Target(target) => _ = self.named.insert(Entity::Partition(target)),
-                    Argument::Name(name) if name.kind() == NameKind::Group => {
-                        _ = self.named.insert(Entity::Group(name));
-                    }
-                    Argument::Machine(server) if server.port != 0 => {
-                        self.named.insert(Entity::server(server, state));
-                        let advertised = state.advertiser_of(server);
-                        let broker = advertised
-                            .filter(|found| found.is_certain)
-                            .and_then(|found| found.broker);
-                        self.named.extend(broker.map(Entity::Node));
-                    }
-                    _ => {}
-                }
+
+            // A list, such as that of all voters, would link the entry to faults of nodes that it does not blame.
+            let concerned = explained.finding.concerns();
+            self.named.extend(concerned.nodes.into_iter().map(Entity::Node));
+            self.named.extend(concerned.targets.into_iter().map(Entity::Partition));
+            self.named.extend(concerned.groups.into_iter().map(Entity::Group));
+            for server in concerned.servers.into_iter().filter(|server| server.port != 0) {
+                self.named.insert(Entity::server(server, state));
+                let advertiser = state.advertiser_of(server).filter(|found| found.is_certain);
+                self.named
+                    .extend(advertiser.and_then(|found| found.broker).map(Entity::Node));
             }
         }
     }

@@ -5,7 +5,7 @@ use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{ClusterKey, NodeId, ReaderId, State};
 
 use super::sentence::{Argument, Sentence, api_name};
-use crate::say;
+use crate::{node_id, say};
 
 /// The kinds of components. A failure spreads from earlier kinds to later ones, so the report has them in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
@@ -175,8 +175,8 @@ impl Component {
     pub fn name(self) -> Sentence {
         match self {
             Component::Quorum(_) => say!("quorum"),
-            Component::Node(NodeId { id, .. }) => say!("node {id}", id),
-            Component::Broker(NodeId { id, .. }) => say!("broker {id}", id),
+            Component::Node(NodeId { id, .. }) => say!("node {id}", id = node_id(id)),
+            Component::Broker(NodeId { id, .. }) => say!("broker {id}", id = node_id(id)),
             Component::Partition(target) => say!("{target}", target),
             Component::Endpoint { client_host, server } => say!("{client_host} to {server}", client_host, server),
             Component::Server(server) => say!("{server}", server),
@@ -195,7 +195,7 @@ impl From<ReaderId> for Argument {
     fn from(reader: ReaderId) -> Argument {
         match reader {
             ReaderId::Consumer(client) => client.into(),
-            ReaderId::Replica(NodeId { id, .. }) => say!("node {id}", id).into(),
+            ReaderId::Replica(NodeId { id, .. }) => say!("node {id}", id = node_id(id)).into(),
             ReaderId::ShareGroup(group) => group.into(),
         }
     }

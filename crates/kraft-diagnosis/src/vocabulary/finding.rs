@@ -10,11 +10,12 @@ use kraft_state::{Occurrences, State};
 use smallvec::SmallVec;
 
 use super::component::{Attributes, Component};
+use super::concerned::Concerned;
 use super::frames::FrameSet;
 use super::hash::hash_of;
 use super::period::Period;
 use super::rule::{Claim, Rule};
-use super::sentence::{Certainty, Sentence};
+use super::sentence::{Argument, Certainty, Sentence};
 use super::settings::Audience;
 
 /// The place in the capture that shows something.
@@ -84,6 +85,17 @@ pub struct EventLabel {
     pub connection: Option<ConnectionId>,
 }
 
+/// A fact of a finding that a check needs again at the end of the capture.
+#[derive(Clone, Debug)]
+pub(crate) enum Observed {
+    /// The offset that a consumer has tried to fetch.
+    FetchOffset(i64),
+    /// The API key of a request without a response.
+    Unanswered(i16),
+    /// The server's message for an error, or else the meaning of its code.
+    Reason(Argument),
+}
+
 /// The result of a check. `Rule::at` and `Rule::says` create it, and a `Recorder` or a `Finalizer` takes it.
 #[derive(Clone, Debug)]
 #[must_use]
@@ -98,6 +110,7 @@ pub struct Finding {
     pub evidence: Option<PduId>,
     /// For a finding about many messages, the packets that are better evidence than the first and the last message.
     pub citation: Option<Box<Citation>>,
+    pub(crate) observed: Option<Observed>,
     pub(crate) range: ByteRange,
     pub(crate) once_per: Option<u64>,
     pub(crate) component: Option<Component>,
@@ -118,6 +131,7 @@ impl Rule {
             remedy: remedy.into(),
             evidence: None,
             citation: None,
+            observed: None,
             range,
             once_per: None,
             component: None,
@@ -142,6 +156,12 @@ impl Finding {
     /// Sets the packets that a report marks for the finding, if they are known.
     pub(crate) fn shown_by(mut self, citation: Option<Citation>) -> Finding {
         self.citation = citation.map(Box::new);
+        self
+    }
+
+    /// Records a fact for the checks at the end of the capture.
+    pub(crate) fn observing(mut self, fact: impl Into<Option<Observed>>) -> Finding {
+        self.observed = fact.into();
         self
     }
 
@@ -181,6 +201,11 @@ impl Finding {
             hash: hash_of((self.rule.info.name, key)),
             target: self.target,
         }
+    }
+
+    /// Whom and what its text names. That decides the links to other entries, the rows of tables, and what a selection finds.
+    pub fn concerns(&self) -> Concerned {
+        Concerned::by(&self.text)
     }
 
     /// How sure the finding is.
@@ -306,7 +331,7 @@ impl LoggedFinding {
         let at = origin.location.at;
         LoggedFinding {
             id,
-            text_hash: hash_of((&finding.text, finding.text.target(), &finding.remedy)),
+            text_hash: hash_of((&finding.text, finding.concerns().target(), &finding.remedy)),
             finding,
             origin,
             clients,

@@ -2,6 +2,7 @@
 
 pub(crate) mod circumstance;
 pub(crate) mod component;
+pub(crate) mod concerned;
 pub(crate) mod finding;
 pub(crate) mod frames;
 pub(crate) mod hash;

@@ -21,7 +21,7 @@ use smallvec::SmallVec;
 use super::hash::hash_of;
 use super::settings::{self, Audience};
 
-/// Makes a [`Sentence`]: `say!("Broker {id} is at {host}", id, host = listener)`. The compiler checks that all values are listed.
+/// Makes a [`Sentence`]: `say!("Broker {id} is at {host}", id = node_id(id), host)`. The compiler checks that all values are listed.
 #[macro_export]
 macro_rules! say {
     ($text:literal $(, $name:ident $(= $value:expr)?)* $(,)?) => {{
@@ -103,12 +103,15 @@ pub enum Argument {
     Part(Arc<Sentence>),
     /// A placeholder in the words of a symptom, which is filled in when its episode is judged.
     Extent(Extent),
+    /// The place for the number of occurrences in words that are also those of a single packet. It is empty until an entry
+    /// gives it [its count](Sentence::with_count).
+    Uncounted,
 }
 
 /// A number of an episode that is only known when a report is made. It is not filled in inside an `Argument::Part`.
 #[derive(Clone, Copy, Debug)]
 pub enum Extent {
-    /// `once`, or `9 times in 7 s`. Name the value `often`: an entry with another count replaces it.
+    /// `once`, or `9 times in 7 s`. An entry with another count [replaces it](Sentence::with_count).
     HowOften,
     /// `for 25 s`, or `3 times in 61 s, for up to 6 s`.
     HowLong,
@@ -122,6 +125,11 @@ pub enum Extent {
     Span,
     /// `for` or `the last time for`, before a duration that belongs to the last attempt.
     LastFor,
+}
+
+/// The id of a broker or a node. It links the entry to others about that node, so an `i32` never becomes one by itself.
+pub const fn node_id(id: i32) -> Argument {
+    Argument::Node(id)
 }
 
 /// A number that was measured. Entries that differ only in such numbers are joined.
@@ -147,7 +155,7 @@ impl Argument {
     pub fn write(&self, names: &NameTable, out: &mut impl TextSink) {
         let _ = match self {
             Argument::Name(name) | Argument::Party(name) => return names.write(*name, out),
-            Argument::User(None) => return,
+            Argument::User(None) | Argument::Uncounted => return,
             Argument::User(Some(user)) => return say!(" (user {user})", user = *user).write(names, out),
             Argument::Machine(machine) => return names.write_endpoint(*machine, out),
             Argument::Uuid(id) => return out.write_name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id))),
@@ -226,8 +234,9 @@ impl Hash for Argument {
             | Argument::Size(_)
             | Argument::Clock(_)
             | Argument::Hedge
+            | Argument::Uncounted
             | Argument::Extent(_) => {}
-            Argument::Part(part) if part.is_example => {}
+            Argument::Part(part) if part.role != PartRole::Wording => {}
             Argument::Term(term) => term.hash(hasher),
             Argument::Node(id) => id.hash(hasher),
             Argument::Nodes(ids) => ids.hash(hasher),
@@ -258,11 +267,11 @@ macro_rules! values_from {
 }
 values_from!(
     &'static str => Argument::Term,
-    i32 => Argument::Node,
     i64 => Argument::Number,
     i16 => |number: i16| Argument::Number(number.into()),
     u16 => |number: u16| Argument::Number(number.into()),
     u32 => |number: u32| Argument::Number(number.into()),
+    u64 => |number: u64| Argument::Number(number.try_into().unwrap_or(i64::MAX)),
     usize => |number: usize| Argument::Number(number as i64),
     Extent => Argument::Extent,
     Fault => Argument::Fault,
@@ -288,14 +297,24 @@ pub struct Template {
 #[derive(Debug)]
 pub struct Sentence {
     template: &'static Template,
-    values: SmallVec<Argument, 3>,
+    pub(super) values: SmallVec<Argument, 3>,
     certainty: Certainty,
     /// The kind of program that the sentence is for, which decides how settings are named.
     audience: Audience,
-    /// Whether it is left out of the hash of the sentence that it is a part of.
-    is_example: bool,
+    role: PartRole,
     /// Whether its hash differs from that of a sentence with the same words.
     is_apart: bool,
+}
+
+/// What a sentence is to the sentence that it is a part of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum PartRole {
+    /// It tells one cause from another.
+    Wording,
+    /// It only describes one of the occurrences.
+    Example,
+    /// It says how often something has happened.
+    Count,
 }
 
 /// The `clone` of `SmallVec` rounds its capacity up, which adds megabytes to a report of thousands of problems.
@@ -316,7 +335,7 @@ impl Sentence {
             values,
             certainty: Certainty::Proven,
             audience: Audience::DEFAULT,
-            is_example: false,
+            role: PartRole::Wording,
             is_apart: false,
         }
     }
@@ -341,7 +360,7 @@ impl Sentence {
 
     /// Says that this part only describes one of the occurrences. It is left out of the hash of the enclosing sentence.
     pub(crate) const fn example(mut self) -> Sentence {
-        self.is_example = true;
+        self.role = PartRole::Example;
         self
     }
 
@@ -369,15 +388,16 @@ impl Sentence {
         hash_of(self)
     }
 
-    /// The values with their names, including those of the parts.
-    pub fn values(&self) -> Vec<(&'static str, &Argument)> {
+    /// The values with the names of their placeholders, including those of the parts. This is only for the key `values` of
+    /// the JSON report: nothing may depend on such a name.
+    pub fn named_values(&self) -> Vec<(&'static str, &Argument)> {
         let all = self
             .template
             .names
             .iter()
             .zip(&self.values)
             .flat_map(|(name, value)| match value {
-                Argument::Part(part) => part.values(),
+                Argument::Part(part) => part.named_values(),
                 Argument::User(None) | Argument::Hedge => Vec::new(),
                 _ => vec![(*name, value)],
             });
@@ -385,15 +405,19 @@ impl Sentence {
     }
 
     /// The value with this name.
-    pub(crate) fn value(&self, name: &str) -> Option<&Argument> {
+    fn value(&self, name: &str) -> Option<&Argument> {
         self.values
             .get(self.template.names.iter().position(|known| *known == name)?)
     }
 
-    /// Replaces the value with this name, if the sentence has one.
-    pub fn with_value(mut self, name: &str, value: Argument) -> Sentence {
-        if let Some(index) = self.template.names.iter().position(|known| *known == name) {
-            self.values[index] = value;
+    /// Replaces the words that say how often something has happened, if the sentence has any.
+    pub fn with_count(mut self, count: Argument) -> Sentence {
+        let is_count = |value: &&mut Argument| match value {
+            Argument::Part(part) => part.role == PartRole::Count,
+            other => matches!(other, Argument::Uncounted),
+        };
+        if let Some(value) = self.values.iter_mut().find(is_count) {
+            *value = count;
         }
         self
     }
@@ -402,13 +426,15 @@ impl Sentence {
     pub(crate) fn with_extents(mut self, value_of: impl Fn(Extent) -> Argument) -> Sentence {
         for value in &mut self.values {
             if let Argument::Extent(extent) = *value {
-                *value = match value_of(extent) {
+                *value = value_of(extent);
+                if let Argument::Part(part) = value {
                     // The symptom is the same whether it has occurred once or often.
-                    Argument::Part(part) if !matches!(extent, Extent::InCommon) => {
-                        Arc::unwrap_or_clone(part).example().into()
-                    }
-                    other => other,
-                };
+                    Arc::make_mut(part).role = match extent {
+                        Extent::InCommon => PartRole::Wording,
+                        Extent::HowOften => PartRole::Count,
+                        _ => PartRole::Example,
+                    };
+                }
             }
         }
         self
@@ -449,41 +475,11 @@ impl Sentence {
         }
     }
 
-    /// The topic or partition in the first `Argument::Target` of the sentence, if it has one.
-    pub fn target(&self) -> Option<TopicPartition> {
-        if let Argument::Target(target) = self.find(&|value| matches!(value, Argument::Target(_)))? {
-            Some(*target)
-        } else {
-            None
-        }
-    }
-
-    /// The SASL user that it adds to the name of a client.
-    pub fn user(&self) -> Option<Name> {
-        match self.find(&|value| matches!(value, Argument::User(_)))? {
-            Argument::User(user) => *user,
-            _ => None,
-        }
-    }
-
-    /// Whether it names a broker or node.
-    pub fn names_node(&self, node: i32) -> bool {
-        self.find(&|value| matches!(value, Argument::Node(id) if *id == node))
-            .is_some()
-    }
-
-    /// Whether it names the client that has the problem.
-    pub fn names_party(&self) -> bool {
-        self.find(&|value| matches!(value, Argument::Party(_))).is_some()
-    }
-
-    /// The first value for which `is_it` holds, including the values of nested parts. This runs for each finding in the
-    /// timeline, so it does not allocate.
-    fn find(&self, is_it: &dyn Fn(&Argument) -> bool) -> Option<&Argument> {
-        self.values.iter().find_map(|value| match value {
-            Argument::Part(part) => part.find(is_it),
-            _ if is_it(value) => Some(value),
-            _ => None,
+    /// Whether `is_it` holds for any value, including the values of nested parts.
+    fn has_value(&self, is_it: &dyn Fn(&Argument) -> bool) -> bool {
+        self.values.iter().any(|value| match value {
+            Argument::Part(part) => part.has_value(is_it),
+            _ => is_it(value),
         })
     }
 
@@ -497,7 +493,7 @@ impl Sentence {
     }
 
     fn write_hedged(&self, names: &NameTable, out: &mut impl TextSink) {
-        if self.certainty() == Certainty::Likely && self.find(&|value| matches!(value, Argument::Hedge)).is_none() {
+        if self.certainty() == Certainty::Likely && !self.has_value(&|value| matches!(value, Argument::Hedge)) {
             out.text().push_str("Likely: ");
         }
         self.write_words(self.audience, true, names, out);
@@ -558,7 +554,8 @@ impl Sentence {
 /// An address with its host name and its node, for a place in `sentence` that follows the words `before`.
 fn describe_server(address: Endpoint, before: &str, sentence: &Sentence, state: &State) -> Sentence {
     let host = state.host_name_of(address).map(|name| say!("{name}/", name));
-    let node = state.responder_at(address).filter(|id| !sentence.names_node(*id));
+    let is_named = |id: i32| sentence.has_value(&|value| matches!(value, Argument::Node(named) if *named == id));
+    let responder = state.responder_at(address).filter(|id| !is_named(*id));
     let role = match (before, state.endpoints.servers.get(address).is_controller) {
         _ if before.to_lowercase().ends_with("controller ") => "",
         ("", true) => "Controller ",
@@ -566,7 +563,7 @@ fn describe_server(address: Endpoint, before: &str, sentence: &Sentence, state: 
         (_, true) => "controller ",
         (_, false) => "broker ",
     };
-    let node = node.map(|id| say!("{role}{id} on ", role, id));
+    let node = responder.map(|id| say!("{role}{id} on ", role, id = node_id(id)));
     say!("{node}{host}{address}", node, host, address)
 }
 
@@ -600,7 +597,7 @@ mod tests {
         let sentence = say!(
             "{host} refuses node {id}",
             host = names.intern(NameKind::Host, b"unlikely{id}\n"),
-            id = 7
+            id = node_id(7)
         );
         sentence.write(&names, &mut text);
         assert_eq!(

@@ -1,7 +1,7 @@
 //! Determines which lane a sender belongs to, and which problems affect a lane.
 
 use foldhash::HashSet;
-use kraft_diagnosis::{Argument, EntryGroup, Sentence, say};
+use kraft_diagnosis::{EntryGroup, Sentence, node_id, say};
 use kraft_protocol::util::{Endpoint, Name, RedactableText, TimeDelta};
 use kraft_state::{ClusterKey, NodeId, ProcessId, QuorumNodeId, QuorumRole, State};
 
@@ -24,7 +24,7 @@ pub(super) enum TrackKey {
 fn describe(node: NodeId, state: &State) -> Sentence {
     let cluster = state.distinct_cluster_id(node.cluster);
     let of = cluster.map(|cluster| say!(" of {cluster}", cluster));
-    say!("{id}{of}", id = node.id, of)
+    say!("{id}{of}", id = node_id(node.id), of)
 }
 
 /// The party that a lane shows. Lanes are sorted in the order of this type.
@@ -131,7 +131,7 @@ pub(super) struct AffectedParties {
     /// The clusters of those nodes, as far as they are known.
     clusters: HashSet<ClusterKey>,
     servers: HashSet<Endpoint>,
-    names: HashSet<Name>,
+    groups: HashSet<Name>,
 }
 
 impl AffectedParties {
@@ -142,15 +142,12 @@ impl AffectedParties {
             let explained = &member.headline;
             parties.node_ids.extend(explained.origin.component.node_id());
             parties.clusters.extend(member.cluster(state));
-            for (_, argument) in explained.finding.text.values() {
-                match argument {
-                    Argument::Node(id) => _ = parties.node_ids.insert(*id),
-                    Argument::Nodes(ids) => parties.node_ids.extend(ids.iter()),
-                    Argument::Machine(server) => _ = parties.servers.insert(*server),
-                    Argument::Name(name) => _ = parties.names.insert(*name),
-                    _ => {}
-                }
-            }
+            let concerned = explained.finding.concerns();
+            parties
+                .node_ids
+                .extend(concerned.nodes.into_iter().chain(concerned.listed_nodes));
+            parties.servers.extend(concerned.servers);
+            parties.groups.extend(concerned.groups);
         }
         parties
     }
@@ -160,7 +157,7 @@ impl AffectedParties {
         let is_named = match owner {
             LaneOwner::Node { id, .. } | LaneOwner::Broker(id, _) => self.contains_node(id),
             LaneOwner::Server(_) => false,
-            LaneOwner::Group(group) => self.names.contains(&group),
+            LaneOwner::Group(group) => self.groups.contains(&group),
         };
         is_named || addresses.any(|address| self.servers.contains(&address))
     }

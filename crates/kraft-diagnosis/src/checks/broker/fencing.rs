@@ -15,7 +15,7 @@ use crate::checks::context::{Context, broker_of};
 use crate::checks::quorum::fetch::CONTROLLERS_LOST_LOG;
 use crate::{
     Argument, Component, Detail, Episode, Extent, Failure, FailureSink, Finalizer, JoinStep, LIKELY, OpenEpisode,
-    Persistence, Recorder, Sentence, any_of, rules, say,
+    Persistence, Recorder, Sentence, any_of, node_id, rules, say,
 };
 
 rules! {
@@ -115,7 +115,7 @@ fn not_unfenced(node: NodeId, record: &Broker, out: &mut impl FailureSink) {
     let Some(seen) = record.seen else { return };
     let text = say!(
         "Broker {id} has registered, but has not been unfenced {long}",
-        id = node.id,
+        id = node_id(node.id),
         long = Extent::HowLong
     );
     let remedy = "Check its log for what it is waiting on, such as log recovery or the metadata log";
@@ -131,7 +131,11 @@ fn not_unfenced(node: NodeId, record: &Broker, out: &mut impl FailureSink) {
 }
 
 fn fenced(id: i32, at: PduRef) -> Failure {
-    let text = say!("Broker {id} was fenced {long}", id, long = Extent::HowLong);
+    let text = say!(
+        "Broker {id} was fenced {long}",
+        id = node_id(id),
+        long = Extent::HowLong
+    );
     let remedy = "Check whether it was down, whether it or the controller was paused, and the network between them";
     Failure::new(&BROKER_WAS_FENCED, at).saying(text, remedy).setback()
 }
@@ -140,7 +144,7 @@ fn fenced(id: i32, at: PduRef) -> Failure {
 fn crashed(id: i32, since: PduRef, until: PduRef) -> Failure {
     let text = say!(
         "Broker {id} was down {period}, without a controlled shutdown",
-        id,
+        id = node_id(id),
         period = Extent::FromTo
     );
     let remedy =
@@ -191,10 +195,13 @@ fn silent_brokers(state: &State) -> impl Iterator<Item = (Component, Failure)> {
         }
         let id = process.node.id;
         let text = match end {
-            SessionEnd::FencedInLog(_) => say!("Broker {id} sends no heartbeats, so the controller has fenced it", id),
+            SessionEnd::FencedInLog(_) => say!(
+                "Broker {id} sends no heartbeats, so the controller has fenced it",
+                id = node_id(id)
+            ),
             SessionEnd::TimedOut(_) => say!(
                 "Broker {id} has sent no heartbeat for longer than the session timeout",
-                id
+                id = node_id(id)
             ),
         };
         let last = state.capture.pdus.pdu_ref(heartbeat)?;
@@ -203,7 +210,7 @@ fn silent_brokers(state: &State) -> impl Iterator<Item = (Component, Failure)> {
             None => (text, SILENCE_REMEDY),
         };
         let failure = Failure::new(&HEARTBEATS_STOPPED, last)
-            .shown_by(last, say!("Last heartbeat of broker {id}", id))
+            .shown_by(last, say!("Last heartbeat of broker {id}", id = node_id(id)))
             .saying(text, remedy)
             .lasting(Persistence::Final);
         Some((Component::Broker(process.node), failure))
@@ -221,7 +228,7 @@ fn kept_waiting(id: i32, awaited: Awaited, controller: Endpoint) -> (Sentence, &
     };
     let text = say!(
         "Broker {id} waited for {packet} from {controller}, and its heartbeats stopped",
-        id,
+        id = node_id(id),
         packet,
         controller
     );
@@ -261,11 +268,14 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
     };
     let id = broker_id(context);
     let cause = match end {
-        SessionEnd::FencedInLog(_) => say!("Broker {id} was fenced, because no heartbeat arrived in time", id),
+        SessionEnd::FencedInLog(_) => say!(
+            "Broker {id} was fenced, because no heartbeat arrived in time",
+            id = node_id(id)
+        ),
         SessionEnd::TimedOut(_) => say!(
             "Broker {id} was {LIKELY}fenced, because no heartbeat arrived within the session timeout ({timeout})",
             LIKELY,
-            id,
+            id = node_id(id),
             timeout = timeout(context)
         ),
     };
@@ -273,7 +283,11 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
 
     let state = context.state;
     let at = context.facts.pdu_ref();
-    let text = say!("Broker {id} sent no heartbeat {long}", id, long = Extent::HowLong);
+    let text = say!(
+        "Broker {id} sent no heartbeat {long}",
+        id = node_id(id),
+        long = Extent::HowLong
+    );
     let before = state.capture.pdus.pdu_ref(previous).unwrap_or(at);
     let failure = Failure::new(&HEARTBEATS_STOPPED, at)
         .shown_by(at, "First heartbeat after the gap")
@@ -322,7 +336,7 @@ pub(super) fn still_fenced(context: &Context, out: &mut Recorder) {
                 "",
             ),
         };
-        let cause = say!("Broker {id} stays fenced{why}", id, why);
+        let cause = say!("Broker {id} stays fenced{why}", id = node_id(id), why);
         let finding = STILL_FENCED
             .at(place, cause, remedy)
             .citing(fenced.response)
@@ -371,7 +385,7 @@ fn rare_heartbeats(state: &State, out: &mut Finalizer) {
         let interval = heartbeats.duration().as_secs_f64() / f64::from(heartbeats.count - 1);
         let cause = say!(
             "Broker {id} keeps getting fenced: it sends a heartbeat only every {seconds} s, and its session expires sooner",
-            id,
+            id = node_id(id),
             seconds = Argument::Measure(interval.round() as i64)
         );
         let remedy = "Lower its broker.heartbeat.interval.ms (2 s by default) to well below the controllers' broker.session.timeout.ms (9 s)";

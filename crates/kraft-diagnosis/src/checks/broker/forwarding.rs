@@ -6,7 +6,7 @@ use kraft_state::State;
 use kraft_state::thresholds::STALE;
 
 use crate::checks::context::{Context, broker_of};
-use crate::{Episode, Finalizer, Recorder, rules, say};
+use crate::{Episode, Finalizer, Recorder, node_id, rules, say};
 
 rules! {
     /// Fires when a request that a broker forwarded in an Envelope gets NOT_CONTROLLER, no forwarded request gets a
@@ -44,7 +44,7 @@ pub(super) fn forwarding_stuck(context: &Context, out: &mut Recorder) {
         let such = api.map(|api| say!(", such as {api}", api = api.name));
         let cause = say!(
             "Broker {id} was not seen forwarding admin requests to the new leader{such}",
-            id,
+            id = node_id(id),
             such
         );
         let remedy =

@@ -7,7 +7,7 @@ use kraft_state::facts::{HeartbeatRequest, HeartbeatResponse, MessageContent, Re
 
 use super::request::place;
 use crate::checks::context::Context;
-use crate::{Argument, Finding, LIKELY, Recorder, rules, say};
+use crate::{Argument, Finding, LIKELY, Recorder, node_id, rules, say};
 
 rules! {
     /// Fires when the broker epoch in a BrokerHeartbeat request differs from the one in that broker's last accepted
@@ -49,7 +49,7 @@ fn stale_epoch(context: &Context, request: BrokerHeartbeatRequest, out: &mut Rec
             "Heartbeat from broker {id} does not match its registered epoch: {LIKELY}rejected with \
              STALE_BROKER_EPOCH (77)",
             LIKELY,
-            id
+            id = node_id(id)
         )
         .likely();
         let finding = STALE_EPOCH
@@ -71,7 +71,7 @@ fn log_dir_offline(context: &Context, request: BrokerHeartbeatRequest, out: &mut
         let cause = say!(
             "Log directory {directory} of broker {broker} has failed",
             directory = Argument::Uuid(id),
-            broker = broker_id(context)
+            broker = node_id(broker_id(context))
         );
         let remedy = "Check the broker's log and the disk";
         out.report(LOG_DIR_OFFLINE.at(place, cause, remedy));
@@ -103,20 +103,23 @@ fn stale_broker_epoch(context: &Context) -> Finding {
     let sent = beat(context).map(|beat| beat.epoch);
     let key = (context.subject, sent, given.map(|given| Some(given.epoch) == sent));
     let Some((given, sent)) = given.zip(sent) else {
-        let cause = say!("The controller does not know broker {id} or its epoch", id);
+        let cause = say!(
+            "The controller does not know broker {id} or its epoch",
+            id = node_id(id)
+        );
         let remedy = "The registration was not captured";
         return EPOCH_UNKNOWN.at(place, cause, remedy).once_per(key);
     };
     let cause = if given.epoch == sent {
         say!(
             "The registration of broker {id} was replaced or removed: the controller no longer knows its epoch",
-            id
+            id = node_id(id)
         )
     } else {
         say!(
             "Broker {id} uses an epoch that the controller rejects, and that is not the one of its last captured \
              registration",
-            id
+            id = node_id(id)
         )
     };
     EPOCH_UNKNOWN.at(place, cause, "").citing(given.response).once_per(key)

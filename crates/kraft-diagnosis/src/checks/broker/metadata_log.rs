@@ -4,7 +4,7 @@ use kraft_state::facts::{LogEntry, LogRecord};
 use kraft_state::thresholds::LATE_RESPONSE;
 
 use crate::checks::context::Context;
-use crate::{Component, Recorder, rules, say};
+use crate::{Component, Recorder, node_id, rules, say};
 
 rules! {
     event BROKER_FENCED = "broker_fenced", Note, Sequence, "Controller fenced a broker", of_log;
@@ -63,11 +63,11 @@ fn fenced(context: &Context, out: &mut Recorder) {
         let text = match controller(context, entry) {
             Some(controller) => say!(
                 "Controller {controller} fenced broker {broker}{why}",
-                controller,
-                broker,
+                controller = node_id(controller),
+                broker = node_id(broker),
                 why
             ),
-            None => say!("Broker {broker} was fenced{why}", broker, why),
+            None => say!("Broker {broker} was fenced{why}", broker = node_id(broker), why),
         };
         let node = Component::Node(context.cluster().node(broker));
         out.report(BROKER_FENCED.says(text, "").citing(seen).of(node));
@@ -82,10 +82,10 @@ fn unregistered(context: &Context, out: &mut Recorder) {
         let text = match controller(context, entry) {
             Some(controller) => say!(
                 "Controller {controller} unregistered broker {broker}",
-                controller,
-                broker
+                controller = node_id(controller),
+                broker = node_id(broker)
             ),
-            None => say!("Broker {broker} was unregistered", broker),
+            None => say!("Broker {broker} was unregistered", broker = node_id(broker)),
         };
         let node = Component::Node(context.cluster().node(broker));
         out.report(BROKER_UNREGISTERED.says(text, "").of(node));
@@ -121,7 +121,7 @@ fn another_process(context: &Context, out: &mut Recorder) {
         if let Some(accepted) = accepted.filter(|of| of.epoch == *epoch && of.incarnation != *incarnation) {
             let cause = say!(
                 "In the metadata log, broker {broker} is not the same process as the one that registered",
-                broker = *broker
+                broker = node_id(*broker)
             );
             let finding = REGISTERED_ELSEWHERE
                 .says(cause, "")

@@ -7,7 +7,7 @@ use kraft_state::{AcceptedRegistration, Broker};
 use super::request::{origin, place};
 use crate::checks::context::Context;
 use crate::checks::twins::{self, same_id};
-use crate::{Evidence, Finding, Recorder, rules, say};
+use crate::{Evidence, Finding, Recorder, node_id, rules, say};
 
 rules! {
     event RESTART = "restart", Note, Sequence, "Broker has restarted", evidence(Evidence::PreviousRegistration);
@@ -86,19 +86,19 @@ fn new_process(
 ) -> Finding {
     let here = origin(context.facts);
     match registered {
-        RegisteredProcess::Gone => RESTART.at(place, say!("Broker {id} has restarted", id), ""),
+        RegisteredProcess::Gone => RESTART.at(place, say!("Broker {id} has restarted", id = node_id(id)), ""),
         RegisteredProcess::Unknown => {
             let there = before.origin.listener;
             let cause = if there.is_known() && there != here.listener {
                 say!(
                     "Broker {id} is still registered at {there}: is this a second broker, or a restart after a crash?",
-                    id,
+                    id = node_id(id),
                     there
                 )
             } else {
                 say!(
                     "Broker {id} is still registered: is this a restart after a crash, or a second broker?",
-                    id
+                    id = node_id(id)
                 )
             };
             ANOTHER_PROCESS.at(place, cause, "")
@@ -117,7 +117,7 @@ fn unclean_shutdown(request: BrokerRegistrationRequest, id: i32, before: Accepte
     {
         let cause = say!(
             "Broker {id} was not shut down cleanly: its PreviousBrokerEpoch does not match its last broker epoch",
-            id
+            id = node_id(id)
         );
         let finding = UNCLEAN_SHUTDOWN
             .at(place(request.previous_broker_epoch_field()), cause, "")
@@ -152,7 +152,7 @@ fn two_addresses(
     };
     let cause = say!(
         "Broker {id} registered from {one} and {other}: do two brokers have this node.id, or has it moved?",
-        id,
+        id = node_id(id),
         one,
         other
     );

@@ -9,7 +9,9 @@ use kraft_state::{ClusterKey, IsrSource, MAX_BROKERS, NodeId, OutOfSyncReplica, 
 
 use crate::checks::context::Context;
 use crate::checks::words::counted;
-use crate::{Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder, any_of, rules, say};
+use crate::{
+    Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder, any_of, node_id, rules, say,
+};
 
 rules! {
     /// Fires when a change in the metadata log leaves a partition without a leader for more than a brief period.
@@ -66,9 +68,9 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
     }
 
     if update.is_unclean {
-        let who = update
-            .leader
-            .map_or(say!("A replica"), |leader| say!("Broker {leader}", leader));
+        let who = update.leader.map_or(say!("A replica"), |leader| {
+            say!("Broker {leader}", leader = node_id(leader))
+        });
         let text = say!(
             "{who} became the leader of {target} in an unclean election, so any acknowledged records that it lacks are lost",
             who,
@@ -86,7 +88,7 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
     for &broker in &change.returned {
         let text = say!(
             "Broker {broker} returned to the in-sync replicas (ISR) of {target} ({often})",
-            broker,
+            broker = node_id(broker),
             target,
             often = Extent::HowOften
         );
@@ -110,7 +112,7 @@ pub(super) fn on_caught_up(change: &PartitionChange, context: &Context, out: &mu
         }
         let text = say!(
             "Broker {id} was outside the in-sync replicas (ISR) of {target} for {seconds} s, and then returned",
-            id = node.id,
+            id = node_id(node.id),
             target = change.target,
             seconds = Extent::Seconds
         );
@@ -234,11 +236,11 @@ fn out_of_sync(id: i32, absences: &Absences) -> Failure {
     let seen = absences.replica.occurrences;
     let text = say!(
         "Broker {id} has dropped out of the in-sync replicas (ISR) of {target}{more}, and has not returned",
-        id,
+        id = node_id(id),
         target,
         more = absences.has_others.then(|| say!(" and other partitions"))
     );
-    let reason = say!("The ISR of {target} lacks broker {id}", target, id);
+    let reason = say!("The ISR of {target} lacks broker {id}", target, id = node_id(id));
     Failure::repeated(&REPLICA_OUT_OF_SYNC, seen)
         .shown_by(seen.first, reason.clone())
         .shown_by(seen.last, reason)

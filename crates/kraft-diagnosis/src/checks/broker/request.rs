@@ -13,7 +13,7 @@ use kraft_state::facts::{Facts, MessageContent, RegistrationOrigin};
 use super::duplicates::for_duplicates;
 use super::features::{finalized_levels, registration, unsupported_levels};
 use crate::checks::context::Context;
-use crate::{Argument, Evidence, LIKELY, Recorder, Sentence, rules, say};
+use crate::{Argument, Evidence, LIKELY, Recorder, Sentence, node_id, rules, say};
 
 rules! {
     /// Fires when a BrokerRegistration request has an empty list of log directories, or has a version too old to list
@@ -163,7 +163,11 @@ pub(super) fn foreign_directory(directory: [u8; 16], context: &Context) -> Optio
     }
     let directory = Argument::Uuid(directory);
     Some((
-        say!("Log directory {directory} belongs to broker {owner}", directory, owner),
+        say!(
+            "Log directory {directory} belongs to broker {owner}",
+            directory,
+            owner = node_id(owner)
+        ),
         registration,
     ))
 }
@@ -291,7 +295,7 @@ fn rack_missing(context: &Context, request: BrokerRegistrationRequest, out: &mut
     if let (false, Some((other, seen))) = (has_rack, cluster(context).and_then(|cluster| cluster.with_rack))
         && Some(other) != id(context.facts)
     {
-        let cause = say!("No rack, but broker {other} has one", other);
+        let cause = say!("No rack, but broker {other} has one", other = node_id(other));
         out.report(RACK_MISSING.at(rack.range(), cause, "Check broker.rack").citing(seen));
     }
 }
@@ -308,28 +312,38 @@ fn retry(context: &Context, request: BrokerRegistrationRequest, out: &mut Record
     let known = context.state.connection(last.connection);
     let (cause, remedy) = match (last.error.map(Argument::Error), known.closed_by()) {
         (Some(error), _) => (
-            say!("Broker {id} retries its registration after {error}", id, error),
+            say!(
+                "Broker {id} retries its registration after {error}",
+                id = node_id(id),
+                error
+            ),
             "",
         ),
         (None, by) if known.transport.is_one_sided() || by.is_none() && !known.transport.has_server_data => (
             say!(
                 "Broker {id} retries its registration: nothing from the controller was captured on the last connection",
-                id
+                id = node_id(id)
             ),
             "",
         ),
         (None, Some(Direction::Response)) => (
-            say!("Broker {id} got no response: the server closed the last connection", id),
+            say!(
+                "Broker {id} got no response: the server closed the last connection",
+                id = node_id(id)
+            ),
             "Compare its security protocol with the controller listener's, and see the controller's log",
         ),
         (None, Some(Direction::Request)) => (
-            say!("Broker {id} got no response and closed the last connection", id),
+            say!(
+                "Broker {id} got no response and closed the last connection",
+                id = node_id(id)
+            ),
             "See the controller log",
         ),
         (None, None) => (
             say!(
                 "Broker {id} retries its registration: its last attempt has had no response yet",
-                id
+                id = node_id(id)
             ),
             "",
         ),
@@ -342,7 +356,10 @@ fn amended(context: &Context, request: BrokerRegistrationRequest, out: &mut Reco
         return;
     };
     if let (Some(id), true) = (id(context.facts), Some(before.incarnation) == request.incarnation_id()) {
-        let cause = say!("Broker {id} updates its registration, without a restart", id);
+        let cause = say!(
+            "Broker {id} updates its registration, without a restart",
+            id = node_id(id)
+        );
         let finding = AMENDED
             .at(place(request.incarnation_id_field()), cause, "")
             .citing(before.request);

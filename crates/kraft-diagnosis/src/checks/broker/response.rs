@@ -25,7 +25,7 @@ use crate::checks::quorum::lag::DUPLICATE_NODE_ID;
 use crate::checks::twins::{self, same_id};
 use crate::{
     Argument, Circumstance, Citation, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, JoinStep,
-    LIKELY, Persistence, Recorder, Sentence, rules, say, seconds,
+    LIKELY, Persistence, Recorder, Sentence, node_id, rules, say, seconds,
 };
 
 rules! {
@@ -131,7 +131,7 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
         let text = say!(
             "Broker {id} is not registered: its request got {response}, and it then fetched the metadata log for {seconds} s \
              without sending the leader another one",
-            id,
+            id = node_id(id),
             response = attempt.error.map_or(Argument::Term("no response"), Argument::Error),
             seconds = seconds(idle)
         );
@@ -139,14 +139,17 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
         return Some(failure.saying(text, remedy));
     }
     if state.retrying_since(cluster, id).is_none() {
-        let text = say!("The capture does not show that broker {id} was accepted", id);
+        let text = say!(
+            "The capture does not show that broker {id} was accepted",
+            id = node_id(id)
+        );
         let remedy = "Capture for longer, or on the broker's host";
         return Some(failure.saying(text, remedy).given(Circumstance::Inconclusive));
     }
     let Some(error) = broker.registration_error.map(Argument::Error) else {
         let text = say!(
             "Broker {id} cannot register: it has tried {often}, and got no response",
-            id,
+            id = node_id(id),
             often = Extent::HowOften
         );
         let remedy = "See the controller log";
@@ -155,7 +158,7 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
     failure.attributes.error = broker.registration_error;
     let text = say!(
         "Broker {id} cannot register: it has tried {often}, and the last error was {error}",
-        id,
+        id = node_id(id),
         often = Extent::HowOften,
         error
     );
@@ -307,7 +310,7 @@ fn duplicate(context: &Context) -> Finding {
     // Both processes send heartbeats, or both read the metadata log.
     if let Some(proof) = rival.or_else(|| node?.fetches.proof_of_two_processes()) {
         let twins = same_id(id, holder.and_then(|(other, _)| twins::locate(here, other)));
-        let reason = say!("The first broker with node.id {id} is still running", id);
+        let reason = say!("The first broker with node.id {id} is still running", id = node_id(id));
         let pdus = &context.state.capture.pdus;
         let exchange = [rival, rival.and_then(|request| pdus.counterpart_id(request))];
         let heartbeat = exchange.into_iter().filter_map(|pdu| pdus.pdu_ref(pdu?));
@@ -318,7 +321,7 @@ fn duplicate(context: &Context) -> Finding {
     }
     // After a restart, a broker may have another address, but its listener usually stays the same.
     let Some((other, seen)) = holder.filter(|(other, _)| other.listener.is_known() && here.listener.is_known()) else {
-        let cause = say!("node.id {id} is taken", id).symptom();
+        let cause = say!("node.id {id} is taken", id = node_id(id)).symptom();
         return DUPLICATE_REGISTRATION.at(place, cause, taken);
     };
     let has_exited = context.broker.is_some_and(|broker| broker.disconnected.is_some());
@@ -326,11 +329,11 @@ fn duplicate(context: &Context) -> Finding {
         Some([one, other]) if !has_exited => say!(
             "Two brokers {LIKELY}have node.id {id}: {one} and {other}",
             LIKELY,
-            id,
+            id = node_id(id),
             one,
             other
         ),
-        _ => say!("Broker {id} has {LIKELY}restarted", LIKELY, id),
+        _ => say!("Broker {id} has {LIKELY}restarted", LIKELY, id = node_id(id)),
     };
     DUPLICATE_REGISTRATION.at(place, cause.likely(), taken).citing(seen)
 }
@@ -342,7 +345,7 @@ fn session_lingers(context: &Context) -> Option<Finding> {
     let timeout = timeout(context);
     let cause = say!(
         "Broker {id} must wait until its old session times out ({timeout})",
-        id,
+        id = node_id(id),
         timeout
     );
     let remedy = "It has restarted after a shutdown, and will retry";
@@ -483,7 +486,7 @@ fn epoch_changed(context: &Context, response: BrokerRegistrationResponse, out: &
         let cause = say!(
             "Broker {id} has a new epoch without a restart: heartbeats with the old one will be rejected with \
                      STALE_BROKER_EPOCH (77)",
-            id
+            id = node_id(id)
         );
         let finding = EPOCH_CHANGED
             .at(found.range(), cause, "See KAFKA-16952")

@@ -9,7 +9,7 @@ use super::fencing::{BROKER_NOT_UNFENCED, BROKER_WAS_FENCED};
 use crate::checks::context::broker_of;
 use crate::{
     Circumstance, Citation, Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder,
-    Sentence, any_of, measured, rules, say,
+    Sentence, any_of, measured, node_id, rules, say,
 };
 
 rules! {
@@ -39,7 +39,7 @@ pub(super) fn on_steps(node: NodeId, steps: &LifeCycleSteps, out: &mut Recorder)
         let is_repeated = out.engine().current(broker, &BROKER_STOPS_AFTER_START).is_some();
         let text = say!(
             "Broker {id} started and requested a shutdown right after it was unfenced ({often})",
-            id,
+            id = node_id(id),
             often = Extent::HowOften
         );
         let remedy =
@@ -53,7 +53,11 @@ pub(super) fn on_steps(node: NodeId, steps: &LifeCycleSteps, out: &mut Recorder)
         out.failure(broker, failure);
     }
     if steps.has_registered {
-        let text = say!("Broker {id} started {often}", id, often = Extent::HowOften);
+        let text = say!(
+            "Broker {id} started {often}",
+            id = node_id(id),
+            often = Extent::HowOften
+        );
         let remedy = "Check the last log lines before each restart to find out what stops it";
 
         out.past_failure(
@@ -97,7 +101,7 @@ fn explain_loop(node: NodeId, starts: Occurrences<PduRef>, state: &State, out: &
 
     let cause = say!(
         "Broker {id} has started {times} times, and {stages}",
-        id = node.id,
+        id = node_id(node.id),
         times = measured(starts.count),
         stages = describe_stages(&stages, starts.count)
     );

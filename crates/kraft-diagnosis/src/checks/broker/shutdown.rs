@@ -8,7 +8,7 @@ use kraft_state::{BrokerStatus, Occurrences, ProcessId, ProcessStatus, State};
 use super::fencing::HEARTBEATS_STOPPED;
 use super::heartbeat::{answer, broker_id};
 use crate::checks::context::{Context, broker_of};
-use crate::{Component, Episode, Extent, Failure, FailureSink, Finalizer, Recorder, rules, say};
+use crate::{Component, Episode, Extent, Failure, FailureSink, Finalizer, Recorder, node_id, rules, say};
 
 rules! {
     /// Fires when a broker has been in controlled shutdown for a sustained period at the end of the capture, and no
@@ -31,7 +31,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         if record.status == BrokerStatus::ShuttingDown && out.engine().current(broker, &HEARTBEATS_STOPPED).is_none() {
             let text = say!(
                 "Broker {id} has been waiting {long} for the controller to let it shut down",
-                id = node.id,
+                id = node_id(node.id),
                 long = Extent::HowLong
             );
             let remedy = "The controller waits until all running brokers have seen its leaderships move. Compare their metadata offsets (--table brokers)";
@@ -58,7 +58,10 @@ pub(super) fn takes_long(context: &Context, out: &mut Recorder) {
     };
     if context.facts.now - since >= MAX_NORMAL_WAIT {
         let id = broker_id(context);
-        let cause = say!("Broker {id} is still waiting for permission to shut down", id);
+        let cause = say!(
+            "Broker {id} is still waiting for permission to shut down",
+            id = node_id(id)
+        );
         let finding = SHUTDOWN_TAKES_LONG
             .at(
                 place,
@@ -85,7 +88,7 @@ fn completed(number: ProcessId, state: &State, out: &mut Finalizer) -> Option<Fi
     let id = process.node.id;
     let (_, response) = state.cluster.brokers.all.get(&process.node)?.shutdown_granted?;
     let seen = Occurrences::once(state.capture.pdus.pdu_ref(response)?);
-    let cause = say!("Broker {id} completed a controlled shutdown", id);
+    let cause = say!("Broker {id} completed a controlled shutdown", id = node_id(id));
     let broker = Component::Broker(process.node);
     Some(out.conclude(broker, seen, BROKER_SHUT_DOWN.says(cause, "")))
 }

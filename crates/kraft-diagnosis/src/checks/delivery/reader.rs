@@ -12,7 +12,7 @@ use crate::checks::context::Context;
 use crate::checks::words::{consumer, counted};
 use crate::{
     Circumstance, Component, Detail, Extent, Failure, FailureSink, Persistence, Recorder, Repeat, Rule, Sentence,
-    any_of, measured, rules, say,
+    any_of, measured, node_id, rules, say,
 };
 
 rules! {
@@ -192,7 +192,7 @@ pub(super) fn offset_in(target: TopicPartition, offset: i64) -> Sentence {
 fn subject(reader: ReaderId) -> Sentence {
     match reader {
         ReaderId::Consumer(client) => consumer(client),
-        ReaderId::Replica(NodeId { id, .. }) => say!("Node {id}", id),
+        ReaderId::Replica(NodeId { id, .. }) => say!("Node {id}", id = node_id(id)),
         ReaderId::ShareGroup(group) => say!("Share group {group}", group),
     }
 }

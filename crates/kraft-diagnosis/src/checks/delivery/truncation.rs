@@ -12,7 +12,7 @@ use crate::checks::remainders::TopicRemainder;
 use crate::checks::words::{counted, the_client};
 use crate::{
     Circumstance, Component, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, Sentence, measured,
-    rules, say,
+    node_id, rules, say,
 };
 
 rules! {
@@ -202,7 +202,7 @@ fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
 fn unclean_election(leader: i32, target: TopicPartition, to: i64, is_proven: bool) -> Finding {
     let text = say!(
         "Broker {leader} became the leader of {target} in an unclean election, and lacked at least the records from offset {to} on",
-        leader,
+        leader = node_id(leader),
         target,
         to = measured(to)
     );

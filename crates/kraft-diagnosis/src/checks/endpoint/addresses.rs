@@ -21,7 +21,7 @@ use crate::checks::giving_up::ClientSuccesses;
 use crate::checks::words::{describe_shared_address, the_client};
 use crate::{
     Circumstance, Component, Detail, Episode, Failure, FailureSink, Finalizer, Finding, LIKELY, Persistence, Recorder,
-    Sentence, any_of, rules, say,
+    Sentence, any_of, node_id, rules, say,
 };
 
 rules! {
@@ -254,14 +254,14 @@ fn unresolved_name(
     if state.endpoints.advertised.is_only_coordinator(server) {
         let cause = say!(
             "FindCoordinator returns {address} for broker {id}, but DNS cannot resolve that name",
-            id,
+            id = node_id(id),
             address = server
         );
         return episode.because(ADVERTISED_NAME.says(cause, CHECK_COORDINATOR_ADDRESS));
     }
     let cause = say!(
         "Broker {id} advertises {address}, which DNS cannot resolve",
-        id,
+        id = node_id(id),
         address = server
     );
     episode.because(ADVERTISED_NAME.says(cause, remedy))
@@ -362,11 +362,14 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
 /// Where the address of a broker comes from: as the end of a relative clause, and as the text that cites the response.
 fn describe_source(id: i32, address: Endpoint, is_in_metadata: bool) -> (Sentence, Sentence) {
     if is_in_metadata {
-        let evidence = say!("Broker {id} advertises {address}", id, address);
-        (say!("broker {id} advertises", id), evidence)
+        let evidence = say!("Broker {id} advertises {address}", id = node_id(id), address);
+        (say!("broker {id} advertises", id = node_id(id)), evidence)
     } else {
-        let evidence = say!("The coordinator is broker {id} at {address}", id, address);
-        (say!("FindCoordinator returns for broker {id}", id), evidence)
+        let evidence = say!("The coordinator is broker {id} at {address}", id = node_id(id), address);
+        (
+            say!("FindCoordinator returns for broker {id}", id = node_id(id)),
+            evidence,
+        )
     }
 }
 

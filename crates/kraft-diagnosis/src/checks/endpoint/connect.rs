@@ -10,7 +10,7 @@ use kraft_state::{AdvertisedBroker, BootstrapContact, Occurrences, ServerKind, i
 use super::addresses::CHECK_COORDINATOR_ADDRESS;
 use super::step::{CANNOT_CONNECT, Ending, FailedStep, Step};
 use crate::checks::context::{EventContext, NetworkEvent, SYNS, is_like_node};
-use crate::{Episode, Failure, FailureSink, Finding, LIKELY, Recorder, Sentence, rules, say};
+use crate::{Episode, Failure, FailureSink, Finding, LIKELY, Recorder, Sentence, node_id, rules, say};
 
 rules! {
     /// Fires when connection attempts to a usual or configured broker port are repeatedly refused or unanswered, and
@@ -228,7 +228,7 @@ fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occu
         return None;
     }
 
-    let broker = id.map_or(say!("a broker"), |id| say!("broker {id}", id));
+    let broker = id.map_or(say!("a broker"), |id| say!("broker {id}", id = node_id(id)));
     let fails = how_it_fails(context);
     if is_right {
         let cause = say!(

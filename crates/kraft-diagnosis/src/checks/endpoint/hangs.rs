@@ -10,7 +10,9 @@ use kraft_state::{NodeId, State};
 
 use super::step::{NO_FIRST_RESPONSE, is_at_client_hello};
 use super::unanswered::{BROKER_HANGS, CONTROLLER_UNRESPONSIVE, NO_RESPONSE};
-use crate::{Argument, Engine, Episode, Extent, FailureSink, Finalizer, Period, Sentence, api_name, measured, say};
+use crate::{
+    Component, Engine, Episode, Extent, FailureSink, Finalizer, Observed, Period, Sentence, measured, node_id, say,
+};
 
 const SEE_LOG: &str = "See its log. A thread dump shows where the requests hang";
 
@@ -36,8 +38,8 @@ struct HungRequests {
     server: Endpoint,
     period: Period,
     count: u32,
-    /// The name of their API. `None` if the words already speak of any request, or of a TLS handshake.
-    api: Option<&'static str>,
+    /// The key of their API. `None` if the words already speak of any request, or of a TLS handshake.
+    api: Option<i16>,
     remedy: Sentence,
 }
 
@@ -124,7 +126,10 @@ fn hung_requests(engine: &Engine, state: &State) -> Vec<HungRequests> {
             server,
             period: period.join(Period::between(since, period.last)),
             count: logged.occurrences.count,
-            api: api_in(&logged.finding.text),
+            api: match logged.finding.observed {
+                Some(Observed::Unanswered(api)) => Some(api),
+                _ => None,
+            },
             remedy: logged.finding.remedy.clone(),
         });
     }
@@ -133,7 +138,7 @@ fn hung_requests(engine: &Engine, state: &State) -> Vec<HungRequests> {
         if *episode.failure.symptom != NO_RESPONSE && !is_bare_hello {
             continue;
         }
-        let (Some(server), Some((text, remedy))) = (episode.server(), episode.failure.words.as_deref()) else {
+        let (Some(server), Some((_, remedy))) = (episode.server(), episode.failure.words.as_deref()) else {
             continue;
         };
         all.push(HungRequests {
@@ -141,18 +146,14 @@ fn hung_requests(engine: &Engine, state: &State) -> Vec<HungRequests> {
             server,
             period: Period::between(episode.failure.first.at, episode.judged_at(state)),
             count: episode.failure.attempts,
-            api: api_in(text),
+            api: match episode.component {
+                Component::Client(_, api) if !is_bare_hello => api,
+                _ => None,
+            },
             remedy: (*remedy).into(),
         });
     }
     all
-}
-
-fn api_in(text: &Sentence) -> Option<&'static str> {
-    match text.value("api")? {
-        Argument::Term(name) => Some(name),
-        _ => None,
-    }
 }
 
 fn responder_at(server: Endpoint, state: &State) -> Responder {
@@ -187,8 +188,8 @@ fn describe(hang: &[HungRequests], responder: Responder, state: &State) -> Optio
         listeners.order_by(|listener| listener.port);
         let is_controller = |listener: &Endpoint| state.endpoints.servers.get(*listener).is_controller;
         let node = match responder {
-            Responder::Node(node) if listeners.iter().any(is_controller) => say!("Node {id}", id = node.id),
-            Responder::Node(node) => say!("Broker {id}", id = node.id),
+            Responder::Node(node) if listeners.iter().any(is_controller) => say!("Node {id}", id = node_id(node.id)),
+            Responder::Node(node) => say!("Broker {id}", id = node_id(node.id)),
             Responder::Address(server) => say!("{host}", host = server.host),
         };
         return Some(say!(
@@ -204,7 +205,7 @@ fn describe(hang: &[HungRequests], responder: Responder, state: &State) -> Optio
         return None;
     }
     let is_abandoned = |requests: &HungRequests| matches!(requests.record, HungRecord::Abandoned(_));
-    let fetches = [FETCH_REQUEST.key, SHARE_FETCH_REQUEST.key].map(|key| Some(api_name(key)));
+    let fetches = [FETCH_REQUEST.key, SHARE_FETCH_REQUEST.key].map(Some);
     Some(if !hang.iter().any(is_abandoned) {
         say!(
             "{server} has not responded to requests on {count} connections, for up to {seconds} s",

@@ -23,7 +23,7 @@ use crate::checks::wait::{Wait, is_timed};
 use crate::checks::words::{SEE_BREAKDOWN, sender, the_client};
 use crate::{
     Argument, Circumstance, Component, ConnectionOutcome, Detail, Extent, Failure, FailureSink, Finalizer, Finding,
-    Persistence, Recorder, Rule, any_of, api_name, rules, say, seconds,
+    Observed, Persistence, Recorder, Rule, any_of, api_name, rules, say, seconds,
 };
 
 rules! {
@@ -279,7 +279,8 @@ fn hangs(context: &EventContext) -> Option<Finding> {
             api
         )
     };
-    Some(BROKER_HANGS.says(cause, why_late(request)))
+    let finding = BROKER_HANGS.says(cause, why_late(request));
+    Some(finding.observing(Observed::Unanswered(request.api.0)))
 }
 
 /// Whether a client has waited too long for a server that is merely busy: once, or in several `attempts`.

@@ -8,7 +8,7 @@ use kraft_state::{ConnectionRole, Phase, SlowRequests, State};
 
 use super::breakdowns::{AssessedBreakdown, Assessment, Bottleneck, Measurements, rate, where_to_look};
 use crate::checks::words::SEE_BROKER;
-use crate::{Argument, Citation, Finding, rules, say};
+use crate::{Argument, Citation, Finding, node_id, rules, say};
 
 rules! {
     /// Fires when a producer's requests with `acks=all` are slow or queue up at a broker, and the followers' Fetch
@@ -160,12 +160,12 @@ fn follower(it: &Slow, follower: i32, time: Option<TimeDelta>) -> Finding {
     let cause = say!(
         "Produce requests from {client} wait for follower {follower} (acks=all){share}",
         client,
-        follower,
+        follower = node_id(follower),
         share
     );
     let remedy = say!(
         "See the log and the replica fetcher metrics of broker {follower}",
-        follower
+        follower = node_id(follower)
     );
     FOLLOWER_SLOW.says(cause, remedy)
 }

@@ -10,7 +10,7 @@ use super::context::{QuorumContext, quorum_of};
 use crate::checks::storage::RESTORE_CONTROLLERS;
 use crate::{
     Argument, Component, Extent, Failure, FailureSink, JoinStep, LIKELY, Persistence, Recorder, Repeat, Sentence,
-    rules, say,
+    node_id, rules, say,
 };
 
 rules! {
@@ -80,7 +80,7 @@ fn vote_granted(context: &QuorumContext, vote: Vote, out: &mut Recorder) {
     let kind = if vote.pre_vote { "pre-votes" } else { "votes" };
     let cause = say!(
         "Candidate {candidate} has {votes}{of_all} {kind}, including its own",
-        candidate,
+        candidate = node_id(candidate),
         votes,
         of_all,
         kind
@@ -99,7 +99,11 @@ fn vote_refused(context: &QuorumContext, vote: Vote, out: &mut Recorder) {
     let voter = vote.voter.and_then(|voter| context.node(voter));
     let candidate = vote.candidate;
     let mut find = |evidence, why: Sentence| {
-        let cause = say!("Candidate {candidate} was rejected: {why}", candidate, why);
+        let cause = say!(
+            "Candidate {candidate} was rejected: {why}",
+            candidate = node_id(candidate),
+            why
+        );
         out.report(VOTE_REJECTED.says(cause, "").citing(evidence));
     };
     if let Some(claim) = context.raft.leader {
@@ -111,7 +115,10 @@ fn vote_refused(context: &QuorumContext, vote: Vote, out: &mut Recorder) {
             let seen = known
                 .filter(|known| known.node == node)
                 .map_or(context.facts.id, |known| known.pdu);
-            return find(Some(seen), say!("this voter follows node {node}, the leader", node));
+            return find(
+                Some(seen),
+                say!("this voter follows node {node}, the leader", node = node_id(node)),
+            );
         }
     }
     if let Some((_, request)) = voter
@@ -152,7 +159,7 @@ fn candidate_rejected(context: &QuorumContext, vote: Vote, out: &mut Recorder) {
     }
     let text = say!(
         "The voters have rejected node {node} as a candidate for {seconds} s, because they follow a leader",
-        node = candidate,
+        node = node_id(candidate),
         seconds = Extent::Span
     );
     let remedy = "Check that it can reach that leader, and check the leader's advertised address";
@@ -181,10 +188,15 @@ fn leader_resigned(context: &QuorumContext, out: &mut Recorder) {
     if let Some(leader) = latest.filter(|leader| leader.epoch > epoch) {
         let cause = say!(
             "Node {node} resigns, but node {leader} already leads a later epoch",
-            node,
-            leader = leader.node
+            node = node_id(node),
+            leader = node_id(leader.node)
         );
-        let remedy = say!("Node {node} was {LIKELY}paused or cut off", LIKELY, node).likely();
+        let remedy = say!(
+            "Node {node} was {LIKELY}paused or cut off",
+            LIKELY,
+            node = node_id(node)
+        )
+        .likely();
         out.report(LATE_RESIGNATION.says(cause, remedy).citing(leader.pdu));
         return;
     }
@@ -195,12 +207,12 @@ fn leader_resigned(context: &QuorumContext, out: &mut Recorder) {
     if successors.is_empty() {
         let cause = say!(
             "Node {node} resigns as leader, as in a shutdown, and names no successor",
-            node
+            node = node_id(node)
         );
         out.report(LEADER_RESIGNED.says(cause, ""));
         return;
     }
-    let cause = say!("Node {node} resigns as leader, as in a shutdown", node);
+    let cause = say!("Node {node} resigns as leader, as in a shutdown", node = node_id(node));
     let remedy = say!(
         "Its preferred successors are {successors}",
         successors = Argument::nodes(successors.into_iter())
@@ -212,9 +224,13 @@ fn leader_changed(context: &QuorumContext, new: Leader, before: Leader, out: &mu
     let node = new.node;
     let last = before.node;
     let cause = if node == last {
-        say!("Node {node} is leader again, in a new epoch", node)
+        say!("Node {node} is leader again, in a new epoch", node = node_id(node))
     } else {
-        say!("Node {node} is the new leader, after node {last}", node, last)
+        say!(
+            "Node {node} is the new leader, after node {last}",
+            node = node_id(node),
+            last = node_id(last)
+        )
     };
     out.report(LEADER_CHANGED.says(cause, "").citing(before.pdu));
     out.failure(quorum_of(context.common), election(context.facts, before));
@@ -246,7 +262,7 @@ fn metadata_lost(context: &QuorumContext, new: Leader, quorum: &Quorum, out: &mu
         let log = if last <= 0 { "an empty" } else { "a shorter" };
         let cause = say!(
             "Node {id} leads with {log} metadata log: the cluster has lost its metadata",
-            id,
+            id = node_id(id),
             log
         );
         let finding = METADATA_LOST
@@ -267,7 +283,7 @@ fn leader_gave_up(context: &QuorumContext, quorum: &Quorum, out: &mut Recorder) 
         .filter(|leader| (leader.node, leader.epoch) == (node, epoch));
     let is_repeated = context.node(node).is_some_and(|known| known.has_resigned(epoch));
     if let (Some(led), false) = (led, is_repeated) {
-        let cause = say!("Node {node} has resigned as leader", node);
+        let cause = say!("Node {node} has resigned as leader", node = node_id(node));
         let why = "It is shutting down, or most voters have stopped fetching from it";
         out.report(LEADER_STEPPED_DOWN.says(cause, why).citing(led.pdu));
     }
@@ -280,7 +296,11 @@ fn two_leaders(context: &QuorumContext, new: Leader, known: Leader, out: &mut Re
     if is_named {
         let one = known.node.min(new.node);
         let other = known.node.max(new.node);
-        let cause = say!("Nodes {one} and {other} are both leaders in the same epoch", one, other);
+        let cause = say!(
+            "Nodes {one} and {other} are both leaders in the same epoch",
+            one = node_id(one),
+            other = node_id(other)
+        );
         let remedy = "Compare controller.quorum.voters on all controllers. If several were set up with --standalone, \
             each leads a separate quorum, and their metadata cannot be merged. Keep the one that has your topics \
             running, stop the others, and keep their directories. Further controllers have to join it as new nodes \

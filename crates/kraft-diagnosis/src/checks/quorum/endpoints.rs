@@ -6,7 +6,7 @@ use kraft_protocol::util::{Endpoint, NameKind, is_loopback};
 use kraft_protocol::views::{LogResponse, View};
 
 use super::context::{QuorumContext, quorum_of};
-use crate::{Recorder, rules, say};
+use crate::{Recorder, node_id, rules, say};
 
 rules! {
     /// Fires when a quorum response advertises a controller with a loopback host, such as localhost, on a connection
@@ -52,7 +52,7 @@ fn local_controller(context: &QuorumContext, out: &mut Recorder) {
     };
     let cause = say!(
         "Controller {node} is advertised as {address}, which other machines cannot reach",
-        node,
+        node = node_id(node),
         address
     );
     let remedy = "Check advertised.listeners on the controllers";
@@ -85,8 +85,8 @@ fn shared_address(context: &QuorumContext, out: &mut Recorder) {
     let cause = say!(
         "{server} has responded as several controllers: {one} and {other}",
         server,
-        one,
-        other
+        one = node_id(one),
+        other = node_id(other)
     );
     let remedy = "If this is a load balancer or a service, use each controller's own address instead: in its \
         advertised.listeners, and in controller.quorum.voters on all nodes. Keep the ids in that list as they are";

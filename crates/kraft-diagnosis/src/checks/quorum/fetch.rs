@@ -14,7 +14,9 @@ use super::election::{CANDIDATE_REJECTED, METADATA_LOST};
 use super::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::context::has_lasted;
 use crate::checks::storage::RESTORE_CONTROLLERS;
-use crate::{Component, Detail, Failure, FailureSink, Finding, LIKELY, Persistence, Recorder, any_of, rules, say};
+use crate::{
+    Component, Detail, Failure, FailureSink, Finding, LIKELY, Persistence, Recorder, any_of, node_id, rules, say,
+};
 
 rules! {
     /// Fires when a node's Fetch request for the metadata log promptly gets an error that names the node's own id as
@@ -80,7 +82,7 @@ pub(super) fn on_response(context: &QuorumContext, out: &mut Recorder) -> bool {
 fn named_as_leader(context: &QuorumContext, node: i32) -> Failure {
     let text = say!(
         "Node {node} at {host} has tried to fetch the metadata log, and was told that node {node} is the leader",
-        node,
+        node = node_id(node),
         host = context.facts.client.host
     );
     let remedy = "See its log, and compare its node.id with the controller ids";
@@ -120,7 +122,7 @@ fn lost_log(context: &QuorumContext, out: &mut Recorder) -> Option<FindingId> {
     let cause = say!(
         "The controllers have {likely}lost the metadata log of node {node}, or never had it: it is in epoch {epoch}, their leader in {older}",
         likely = if is_proven { "".into() } else { LIKELY },
-        node,
+        node = node_id(node),
         epoch = i64::from(epoch),
         older = i64::from(leader.epoch)
     );
@@ -145,13 +147,13 @@ fn cut_in_own_epoch(context: &QuorumContext, node: i32, out: &mut Recorder) -> O
     let seen = say!(
         "The leader of epoch {epoch} truncated the metadata log of node {node} in that epoch, from offset {offset} to {end}",
         epoch = i64::from(epoch),
-        node,
+        node = node_id(node),
         offset,
         end
     );
     let cause = say!(
         "The controllers have lost the metadata log of node {node}, or never had it",
-        node
+        node = node_id(node)
     );
     let failure = Failure::new(&METADATA_LOST, context.facts.pdu_ref())
         .saying(seen, RESTORE_CONTROLLERS)
@@ -209,7 +211,7 @@ fn has_leader_id(context: &QuorumContext, node: i32, range: ByteRange) -> Findin
         "The node at {host} {LIKELY}has the same node.id as the active controller, {node}",
         LIKELY,
         host,
-        node
+        node = node_id(node)
     );
     let remedy = "If it is that controller, restart it with its original volume. Otherwise, it needs a node.id that \
         no controller has, and new directories; keep its old ones, which may have records";

@@ -12,7 +12,8 @@ use kraft_state::{NodeState, Quorum, Senders, SnapshotFetch, State};
 use super::context::{QuorumContext, node_of, quorum_of, quorum_state_of};
 use crate::checks::twins;
 use crate::{
-    Argument, Circumstance, Component, Episode, Failure, Finalizer, JoinStep, Persistence, Recorder, rules, say,
+    Argument, Circumstance, Component, Episode, Failure, Finalizer, JoinStep, Persistence, Recorder, node_id, rules,
+    say,
 };
 
 rules! {
@@ -127,8 +128,8 @@ fn left_at_leader(id: i32, node: &NodeState, state: &State) -> Option<Failure> {
     }
     let text = say!(
         "Node {id} disconnected when it learned that node {leader} is the leader, without having fetched the metadata log",
-        id,
-        leader
+        id = node_id(id),
+        leader = node_id(leader)
     );
     let failure = Failure::new(&EXITS_ON_LEADER_DISCOVERY, request).saying(text, CHECK_VOTER_IDS);
     Some(failure.lasting(Persistence::Final).given(Circumstance::FewAttempts))
@@ -148,11 +149,11 @@ fn node_id_twice(context: &QuorumContext, replica: i32, node: &NodeState, out: &
     let cause = match twins::pair(clients).or_else(|| registered(context, replica)) {
         Some([one, other]) => say!(
             "Two processes have node.id {replica}: {one} and {other}",
-            replica,
+            replica = node_id(replica),
             one,
             other
         ),
-        None => say!("Two processes have node.id {replica}", replica),
+        None => say!("Two processes have node.id {replica}", replica = node_id(replica)),
     };
     out.report(DUPLICATE_NODE_ID.says(cause, twins::CHANGE_ONE).citing(rival.request));
 }
@@ -168,7 +169,7 @@ fn controller_id_twice(context: &QuorumContext, node: i32, out: &mut Recorder) {
         let client = facts.client.host;
         let cause = say!(
             "Two nodes have node.id {node}: controller {server} and a node at {client}",
-            node,
+            node = node_id(node),
             server,
             client
         );
@@ -194,8 +195,8 @@ fn stops_at_leader(context: &QuorumContext, out: &mut Recorder) {
     if context.node(node).and_then(|known| known.stopped_after_redirect_to) == Some(leader) {
         let cause = say!(
             "Node {node} stopped and restarted after it learned that node {leader} is the leader",
-            node,
-            leader
+            node = node_id(node),
+            leader = node_id(leader)
         );
         let finding =
             EXITS_ON_LEADER_DISCOVERY
@@ -223,7 +224,10 @@ fn snapshot_again(context: &QuorumContext, out: &mut Recorder) {
     else {
         return;
     };
-    let cause = say!("Node {node} keeps restarting the metadata snapshot fetch", node);
+    let cause = say!(
+        "Node {node} keeps restarting the metadata snapshot fetch",
+        node = node_id(node)
+    );
     let remedy = "See its log. If the requests time out, check the network throughput, or raise \
         controller.quorum.request.timeout.ms on this node";
     out.report(SNAPSHOT_FETCH_LOOP.says(cause, remedy).citing(first));
@@ -248,7 +252,10 @@ fn replica_stalled(context: &QuorumContext, replica: i32, node: &NodeState, offs
     // A node that fetches a snapshot makes no progress in the log meanwhile.
     if stalled >= LONG_FETCH_PAUSE && node.snapshot.is_none() {
         let since = reading.behind.map_or(reading.since, |(since, _)| since);
-        let cause = say!("Node {replica} makes no progress in the metadata log", replica);
+        let cause = say!(
+            "Node {replica} makes no progress in the metadata log",
+            replica = node_id(replica)
+        );
         let remedy = "Check the node's log and its metadata directory";
         let finding = REPLICA_STALLED
             .says(cause, remedy)
@@ -273,7 +280,10 @@ fn fetch_gap(context: &QuorumContext, replica: i32, node: &NodeState, quorum: &Q
             .state
             .would_show_after(context.facts.client.into(), reading.last)
     {
-        let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
+        let cause = say!(
+            "Node {replica} did not fetch while the metadata log grew",
+            replica = node_id(replica)
+        );
         let remedy = "Check its log and GC log for a pause at that time, and the network between it and the leader";
         out.report(FETCH_GAP.says(cause, remedy).citing(reading.last));
     }
@@ -284,7 +294,7 @@ fn removed_voter_goes_on(context: &QuorumContext, replica: i32, node: &NodeState
     if let (Some((removed, _)), true) = (node.removed, node.is_running_after_removal(context.facts.now)) {
         let cause = say!(
             "Node {replica} was removed from the voters but is still running, as an observer",
-            replica
+            replica = node_id(replica)
         );
         let finding = REMOVED_VOTER_RUNNING
             .says(cause, "Stop it if it is no longer needed, or add it again")
@@ -340,7 +350,10 @@ fn snapshot_slow(context: &QuorumContext, out: &mut Recorder) {
     };
     let lasted = context.facts.now - began;
     if lasted >= SLOW_SNAPSHOT && context.raft.error == 0 && read < size {
-        let cause = say!("Node {replica} fetches the metadata snapshot slowly", replica);
+        let cause = say!(
+            "Node {replica} fetches the metadata snapshot slowly",
+            replica = node_id(replica)
+        );
         let remedy = "Check the throughput of its link. Its metadata is stale until the transfer completes, and a broker \
             that is starting exits after initial.broker.registration.timeout.ms";
         out.report(SNAPSHOT_SLOW.says(cause, remedy).citing(since).once_per(since));

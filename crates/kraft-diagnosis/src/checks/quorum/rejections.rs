@@ -24,7 +24,7 @@ use crate::checks::context::Context;
 use crate::checks::controller::WRONG_CLUSTER;
 use crate::checks::storage;
 use crate::checks::words::{listed, super_user};
-use crate::{Argument, Component, FailureSink, Finalizer, Finding, JoinStep, LIKELY, rules, say};
+use crate::{Argument, Component, FailureSink, Finalizer, Finding, JoinStep, LIKELY, node_id, rules, say};
 
 rules! {
     /// Fires when a Fetch request for the metadata log, or a FetchSnapshot, Vote, BeginQuorumEpoch or EndQuorumEpoch
@@ -149,7 +149,7 @@ fn different_cluster_ids(state: &State, out: &mut Finalizer) {
         let claim = |node: &NodeId| {
             say!(
                 "node {id} has {cluster}",
-                id = node.id,
+                id = node_id(node.id),
                 cluster = state.cluster_name(node.cluster)
             )
         };
@@ -173,13 +173,13 @@ fn wrong_listener(context: &Context, node: Option<i32>) -> Finding {
     let cause = match node {
         Some(node) if proof.is_some() => say!(
             "Node {node} is connected to a broker ({server}), not a controller",
-            node,
+            node = node_id(node),
             server
         ),
         Some(node) => say!(
             "Node {node} is {LIKELY}connected to a broker ({server}), not a controller",
             LIKELY,
-            node,
+            node = node_id(node),
             server
         )
         .likely(),
@@ -203,7 +203,7 @@ fn voter_set(server: Endpoint, node: Option<i32>) -> Finding {
         broker, so first check that it has no partition's only replica. Do not give a new list to the other nodes: a static \
         quorum cannot be resized by editing it, and its controllers would exit at their next start. If the quorum has never \
         worked, give all nodes the same list";
-    let sender = node.map_or(say!("the sender"), |node| say!("node {node}", node));
+    let sender = node.map_or(say!("the sender"), |node| say!("node {node}", node = node_id(node)));
     let cause = say!(
         "Controller {server} and {sender} disagree on who the voters are",
         server,
@@ -221,15 +221,15 @@ fn voter_key(context: &Context, request: PendingQuorumRequest) -> Finding {
         let cause = say!(
             "Node {node} {LIKELY}reaches itself at {server} instead of voter {voter}",
             LIKELY,
-            node,
+            node = node_id(node),
             server,
-            voter
+            voter = node_id(voter)
         );
         let remedy = say!(
             "Correct the address of controller {voter}: in controller.quorum.voters on node {node}, or else in \
              advertised.listeners on controller {voter}",
-            voter,
-            node
+            voter = node_id(voter),
+            node = node_id(node)
         );
         return QUORUM_VOTER_KEY.says(cause.likely(), remedy).once_per((key, node));
     }
@@ -244,8 +244,8 @@ fn voter_key(context: &Context, request: PendingQuorumRequest) -> Finding {
         let cause = say!(
             "{server} is the address of several controllers: {one} and {other}",
             server,
-            one,
-            other
+            one = node_id(one),
+            other = node_id(other)
         );
         let remedy = if is_loopback(&context.state.names.bytes(server.host)) {
             "Give each its own address: in its advertised.listeners, and in controller.quorum.voters on all nodes. Keep the \
@@ -264,7 +264,11 @@ fn other_voter(server: Endpoint, request: PendingQuorumRequest) -> Finding {
     match request.voter {
         // Without a directory id, only the node id can be wrong.
         Some((voter, Some(NO_DIRECTORY) | None)) => {
-            let cause = say!("Controller {server} is not voter {voter}", server, voter);
+            let cause = say!(
+                "Controller {server} is not voter {voter}",
+                server,
+                voter = node_id(voter)
+            );
             let remedy = "Compare node.id and controller.quorum.voters on all controllers. On one that was changed, go back to the \
                 last configuration that worked";
             QUORUM_VOTER_KEY.says(cause, remedy)
@@ -274,7 +278,7 @@ fn other_voter(server: Endpoint, request: PendingQuorumRequest) -> Finding {
             let cause = say!(
                 "Controller {server} is not voter {voter} with directory id {directory}",
                 server,
-                voter,
+                voter = node_id(voter),
                 directory
             );
             let cause = cause.symptom();
@@ -320,7 +324,7 @@ fn unknown_epoch(server: Endpoint) -> Finding {
 }
 
 fn snapshot_gone(node: Option<i32>) -> Finding {
-    let whose = node.map(|node| say!(" that node {node} fetches", node));
+    let whose = node.map(|node| say!(" that node {node} fetches", node = node_id(node)));
     let cause = say!("The snapshot{whose} no longer exists", whose);
     let remedy = "The node will fetch a newer one";
     SNAPSHOT_GONE.says(cause, remedy)

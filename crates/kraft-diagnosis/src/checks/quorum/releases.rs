@@ -8,7 +8,7 @@ use kraft_state::thresholds::MIN_OUTAGE_TIME;
 use kraft_state::{NodeId, State};
 
 use super::context::{QuorumContext, node_of};
-use crate::{Argument, Finalizer, Finding, Recorder, rules, say};
+use crate::{Argument, Finalizer, Finding, Recorder, node_id, rules, say};
 
 rules! {
     /// Fires when a node is stuck or restarts repeatedly, and the Kafka release that it reports is older than the
@@ -58,7 +58,7 @@ pub(super) fn too_old(id: NodeId, release: Release, state: &State) -> Option<Fin
 
     let cause = say!(
         "Node {node} runs Kafka {major}.{minor}, but metadata.version {level} is finalized",
-        node = id.id,
+        node = node_id(id.id),
         major = u16::from(release.0),
         minor = u16::from(release.1),
         level = Argument::Level(level.into())

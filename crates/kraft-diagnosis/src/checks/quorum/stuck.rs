@@ -14,7 +14,7 @@ use super::releases::too_old;
 use crate::checks::context::Context;
 use crate::{
     Argument, Circumstance, Component, Detail, Episode, Extent, Failure, FailureSink, Finalizer, Finding, JoinStep,
-    Persistence, Recorder, any_of, rules, say,
+    Persistence, Recorder, any_of, node_id, rules, say,
 };
 
 rules! {
@@ -45,7 +45,10 @@ pub(super) fn on_attempts(id: NodeId, context: &Context, out: &mut Recorder) {
         return;
     }
     if let Some(failure) = without_log(id, attempts, context.facts.now, state) {
-        let text = say!("Node {id} keeps trying, but does not get the metadata log", id = id.id);
+        let text = say!(
+            "Node {id} keeps trying, but does not get the metadata log",
+            id = node_id(id.id)
+        );
         let item = NODE_STUCK.says(text, "See its log, and the responses to its earlier requests");
         record(id, failure, Some(item), state, out);
     }
@@ -69,13 +72,16 @@ pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
     let at = context.facts.pdu_ref();
     let text = say!(
         "Node {id} has fetched the metadata log for {seconds} s without registering",
-        id = id.id,
+        id = node_id(id.id),
         seconds = Extent::Span
     );
     let failure = unregistered(at)
         .since(state.capture.pdus.pdu_ref(reader.first).unwrap_or(at))
         .saying(text, CHECK_REGISTRATION);
-    let item = say!("Node {id} fetches the metadata log but does not register", id = id.id);
+    let item = say!(
+        "Node {id} fetches the metadata log but does not register",
+        id = node_id(id.id)
+    );
     record(id, failure, Some(NODE_STUCK.says(item, CHECK_REGISTRATION)), state, out);
 }
 
@@ -181,7 +187,7 @@ fn without_log(id: NodeId, attempts: Attempts, now: Timestamp, state: &State) ->
     };
     let text = say!(
         "Node {id} made no progress in the metadata log {long}. It last asked {server}. {outcome}",
-        id = id.id,
+        id = node_id(id.id),
         long = Extent::HowLong,
         outcome,
         server = attempts.server
@@ -228,7 +234,7 @@ fn left_unregistered(id: NodeId, node: &NodeState, state: &State) -> Option<Fail
     }
     let text = say!(
         "Node {id} fetched the metadata log, and then disconnected without having registered",
-        id = id.id
+        id = node_id(id.id)
     );
     let pdus = &state.capture.pdus;
     unregistered(pdus.pdu_ref(fetch.request.max(reader.first))?)

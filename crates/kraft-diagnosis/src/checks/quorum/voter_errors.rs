@@ -14,7 +14,7 @@ use kraft_state::{Senders, State};
 use super::context::quorum_state_of;
 use crate::checks::context::Context;
 use crate::checks::controller::CONTROLLER_ERROR;
-use crate::{Argument, Circumstance, Detail, Episode, Finalizer, Finding, rules, say};
+use crate::{Argument, Circumstance, Detail, Episode, Finalizer, Finding, node_id, rules, say};
 
 rules! {
     /// Fires when a request to change the voters, normally AddRaftVoter, is rejected with DUPLICATE_VOTER. It is
@@ -91,7 +91,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 }
 
 fn duplicate_voter(voter: Option<i32>, place: ByteRange) -> Finding {
-    let who = voter.map_or(say!("The voter"), |voter| say!("Voter {voter}", voter));
+    let who = voter.map_or(say!("The voter"), |voter| say!("Voter {voter}", voter = node_id(voter)));
     let cause = say!("{who} is already in the voter set", who);
     let remedy = "Compare its directory id with kafka-metadata-quorum.sh describe --replication. If they differ \
         because its volume is lost, first run remove-controller with the old id. A majority of the remaining voters \
@@ -103,7 +103,7 @@ fn voter_not_found(asked: PendingQuorumRequest, place: ByteRange) -> Finding {
     let cause = match asked.voter {
         Some((voter, Some(directory))) => say!(
             "Voter {voter} with directory id {directory} is not in the voter set",
-            voter,
+            voter = node_id(voter),
             directory = Argument::Uuid(directory)
         ),
         _ => "The voter is not in the voter set".into(),

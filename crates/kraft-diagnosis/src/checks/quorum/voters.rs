@@ -5,7 +5,7 @@ use kraft_state::facts::{QuorumContent, VoterChange};
 use kraft_state::raft::MANY_REGISTRATION_ATTEMPTS;
 
 use super::context::QuorumContext;
-use crate::{Argument, Recorder, rules, say};
+use crate::{Argument, Recorder, node_id, rules, say};
 
 rules! {
     lint VOTER_ADDED = "voter_added", Note, Response, "Voter was added";
@@ -30,13 +30,19 @@ fn voter_changed(context: &QuorumContext, out: &mut Recorder) {
         return;
     };
     let finding = match change {
-        VoterChange::Add => VOTER_ADDED.says(say!("Controller {voter} was added to the voters", voter), ""),
+        VoterChange::Add => VOTER_ADDED.says(
+            say!("Controller {voter} was added to the voters", voter = node_id(voter)),
+            "",
+        ),
         VoterChange::Remove => {
-            let cause = say!("Controller {voter} was removed from the voters", voter);
+            let cause = say!("Controller {voter} was removed from the voters", voter = node_id(voter));
             VOTER_REMOVED.says(cause, "Stop it, unless it should stay as an observer")
         }
         VoterChange::Update => {
-            let cause = say!("The leader updated the listeners and versions of voter {voter}", voter);
+            let cause = say!(
+                "The leader updated the listeners and versions of voter {voter}",
+                voter = node_id(voter)
+            );
             VOTER_UPDATED.says(cause, "")
         }
     };
@@ -59,13 +65,16 @@ fn controller_unregistered(context: &QuorumContext, out: &mut Recorder) {
     if tries + 1 == MANY_REGISTRATION_ATTEMPTS {
         let (cause, remedy) = match error.map(Argument::Error) {
             Some(error) => (
-                say!("Controller {controller} cannot register", controller),
+                say!(
+                    "Controller {controller} cannot register",
+                    controller = node_id(controller)
+                ),
                 say!("The last response was {error}", error),
             ),
             None => (
                 say!(
                     "Controller {controller} cannot register, because it gets no response",
-                    controller
+                    controller = node_id(controller)
                 ),
                 "Check the quorum (kafka-metadata-quorum.sh describe --status)".into(),
             ),

@@ -12,8 +12,8 @@ use super::unexplained::{self, error_failure};
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::topic;
 use crate::{
-    Argument, Circumstance, Component, FailureSink, Finalizer, Finding, LIKELY, LoggedFinding, Persistence, Recorder,
-    Sentence, measured, rules, say,
+    Argument, Circumstance, Component, FailureSink, Finalizer, Finding, LIKELY, LoggedFinding, Observed, Persistence,
+    Recorder, Sentence, measured, rules, say,
 };
 
 rules! {
@@ -111,6 +111,7 @@ fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
         OFFSET_OUT_OF_RANGE
             .at(error.range, cause.symptom(), remedy)
             .citing(facts.request)
+            .observing(offset.copied().map(Observed::FetchOffset))
             .about(TopicPartition::topic(target.topic))
             .once(),
     )
@@ -119,12 +120,10 @@ fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
 /// The cause and the remedy of an offset that is out of range. Returns `None` unless the capture shows on which side of the
 /// log it is. Consumers mostly learn the start and the end of the log only after the error.
 fn side_of_log(logged: &LoggedFinding, state: &State) -> Option<(Sentence, &'static str)> {
-    let text = &logged.finding.text;
-    let offset = text.values().into_iter().find_map(|value| match value {
-        ("offset", Argument::Measure(offset)) => Some(*offset),
-        _ => None,
-    })?;
-    let target = text.target()?;
+    let Some(Observed::FetchOffset(offset)) = logged.finding.observed else {
+        return None;
+    };
+    let target = logged.finding.concerns().target()?;
     let client = logged.origin.attributes.client.or(logged.origin.component.client())?;
     let error_at = logged.occurrences.first.time;
 

@@ -18,8 +18,8 @@ use super::irreversible::FENCED;
 use crate::checks::remainders::{MAX_ADDED, TopicRemainder};
 use crate::checks::words::topic;
 use crate::{
-    Argument, Certainty, Component, Detail, Failure, FailureSink, Finalizer, Finding, LoggedFinding, Persistence, Rule,
-    RuleRole, Sentence, say,
+    Argument, Certainty, Component, Detail, Failure, FailureSink, Finalizer, Finding, LoggedFinding, Observed,
+    Persistence, Rule, RuleRole, Sentence, say,
 };
 
 /// The records of one producer for one topic that were rejected with one error.
@@ -122,7 +122,7 @@ impl<'a> Loss<'a> {
         let mut best = self.best_cause(causes);
         // The words for a retriable error have no advice for a loss.
         let only_error = best.take_if(|cause| !self.is_final() && cause.finding.certainty() == Certainty::Symptom);
-        let text = self.describe(only_error.and_then(|cause| cause.finding.text.value("why")));
+        let text = self.describe(only_error.map(|cause| &cause.finding));
         let failure_of = |responses: &Occurrences<PduRef>| {
             let mut failure = self.failure(*responses, text.clone());
             if self.is_final() {
@@ -144,7 +144,7 @@ impl<'a> Loss<'a> {
     fn adopt(&self, mut cause: Finding) -> Finding {
         if cause.certainty() == Certainty::Symptom {
             // Such a finding replaces the text of its symptom, so it needs the number of records, too.
-            cause.text = self.describe(cause.text.value("why")).symptom();
+            cause.text = self.describe(Some(&cause)).symptom();
         } else if !self.is_final() {
             // With the same wording, the loss would join the entry of the errors, whose text has no count.
             cause.text = cause.text.set_apart();
@@ -169,8 +169,12 @@ impl<'a> Loss<'a> {
         failure
     }
 
-    /// `why` is the broker's message, or the meaning of the error.
-    fn describe(&self, why: Option<&Argument>) -> Sentence {
+    /// The words for the loss, with the reason in the finding about its `error`.
+    fn describe(&self, error: Option<&Finding>) -> Sentence {
+        let why = match error.and_then(|finding| finding.observed.clone()) {
+            Some(Observed::Reason(why)) => Some(say!(". The reason: {why}", why)),
+            _ => None,
+        };
         say!(
             "The broker rejected {records} from {client} for {topic} with {error}, and the capture shows no retry{why}. \
              The loss is in {partitions}. The producer was told, so the application may have handled it",
@@ -178,7 +182,7 @@ impl<'a> Loss<'a> {
             client = self.remainder.client,
             topic = topic(Some(self.remainder.topic)),
             error = Argument::Error(self.error),
-            why = why.map(|why| say!(". The reason: {why}", why = why.clone())),
+            why,
             partitions = self.remainder.partitions()
         )
     }
@@ -186,7 +190,7 @@ impl<'a> Loss<'a> {
     /// The latest of the most certain causes that fit the loss.
     fn best_cause<'c>(&self, causes: &'c [Arc<LoggedFinding>]) -> Option<&'c Arc<LoggedFinding>> {
         let fits = |cause: &&Arc<LoggedFinding>| {
-            let user = cause.finding.text.user();
+            let user = cause.finding.concerns().user;
             cause.finding.rule.role == RuleRole::Cause
                 && cause.origin.attributes.error == Some(self.error)
                 && user.is_none_or(|user| Some(user) == self.remainder.user)

@@ -11,7 +11,8 @@ use kraft_state::{Occurrences, State};
 use crate::checks::context::Context;
 use crate::checks::words::{describe_shared_address, the_client};
 use crate::{
-    Argument, Component, Detail, Failure, FailureSink, Finalizer, Finding, LIKELY, Recorder, Sentence, rules, say,
+    Argument, Component, Detail, Failure, FailureSink, Finalizer, Finding, LIKELY, Recorder, Sentence, node_id, rules,
+    say,
 };
 
 rules! {
@@ -134,8 +135,11 @@ fn cause(context: &Context, leader: i32) -> Sentence {
         "The address {server} {LIKELY}routes to a broker other than {leader}: it keeps redirecting to broker {leader}{evidence}",
         LIKELY,
         server,
-        leader,
-        evidence = follower.map(|follower| say!(", and its host fetches as broker {follower}", follower))
+        leader = node_id(leader),
+        evidence = follower.map(|follower| say!(
+            ", and its host fetches as broker {follower}",
+            follower = node_id(follower)
+        ))
     );
     cause.likely()
 }

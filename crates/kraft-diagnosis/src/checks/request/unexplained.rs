@@ -17,7 +17,8 @@ use crate::checks::context::{Context, is_node};
 use crate::checks::routine_errors::ROUTINE_ERRORS;
 use crate::checks::words::{error_message, said, sender, sender_with_user};
 use crate::{
-    Argument, Component, Extent, Failure, Finalizer, Finding, OpenEpisode, Rule, Sentence, api_name, rules, say,
+    Argument, Component, Extent, Failure, Finalizer, Finding, Observed, OpenEpisode, Rule, Sentence, api_name, node_id,
+    rules, say,
 };
 
 rules! {
@@ -117,7 +118,12 @@ pub(super) fn describe(
         finding.once_per((facts.server, error.code, error.name, error_message(error)))
     };
     if !episode.knows(&finding) {
-        finding.text = observation(context, error, is_retriable);
+        let why = match error_message(error) {
+            Some(words) => said(context, words).into(),
+            None => meaning(context, error.code),
+        };
+        finding.observed = Some(Observed::Reason(why.clone()));
+        finding.text = observation(context, error, is_retriable, why);
         finding.remedy = remedy(context, error).into();
     }
     Some(finding)
@@ -128,23 +134,20 @@ fn known(code: i64) -> &'static ErrorCode {
 }
 
 /// `Client shop got NOT_ENOUGH_REPLICAS (retriable) when it tried to produce to partition orders-0: too few replicas are
-/// in sync`. The server's error message is preferred to the generic meaning of the error code. A report fills in `often`.
-fn observation(context: &Context, rejection: &ResponseError, is_retriable: bool) -> Sentence {
+/// in sync`.
+fn observation(context: &Context, rejection: &ResponseError, is_retriable: bool, why: Argument) -> Sentence {
     let error = if is_retriable {
         Argument::RetriableError(rejection.code)
     } else {
         Argument::Error(rejection.code)
     };
-    let why = match error_message(rejection) {
-        Some(words) => said(context, words).into(),
-        None => meaning(context, rejection.code),
-    };
-    let meanwhile = absent_broker(context, rejection).map(|id| say!(" while broker {id} is out of service", id));
+    let meanwhile =
+        absent_broker(context, rejection).map(|id| say!(" while broker {id} is out of service", id = node_id(id)));
     say!(
         "{who} got {error}{often} when it tried to {purpose}{meanwhile}: {why}",
         who = sender_with_user(context),
         error,
-        often = "",
+        often = Argument::Uncounted,
         purpose = purpose(context, rejection),
         meanwhile,
         why
