@@ -56,9 +56,12 @@ pub use vocabulary::period::{EntryState, Period};
 pub use vocabulary::rule::{Claim, Evidence, ExpertTarget, PeerReaction, Rule, RuleRole};
 pub use vocabulary::sentence::{Argument, Certainty, Sentence, Template, error_name, node_id, seconds};
 
-pub(crate) use engine::failure::{Detail, Failure, Persistence};
+pub(crate) use engine::failure::{Failure, Words};
+pub(crate) use engine::failure_kind::{FailureKind, Persistence};
 pub(crate) use engine::finalizer::Finalizer;
+pub(crate) use engine::key::Detail;
 pub(crate) use engine::open_episode::{FailureSink, OpenEpisode, any_of};
+pub(crate) use vocabulary::circumstance::Circumstances;
 pub(crate) use vocabulary::component::Attributes;
 pub(crate) use vocabulary::finding::{EventLabel, Observed};
 pub(crate) use vocabulary::repeat::Repeat;

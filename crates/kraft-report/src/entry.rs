@@ -455,7 +455,7 @@ impl<'a> EntryBuilder<'a> {
         let mut peaks = BTreeMap::new();
         for member in group.members.iter().filter(|member| member.is_bare_slowness()) {
             let server = member.server()?;
-            let own = (member.episode.failure.peak, server);
+            let own = (member.episode.failure.peak()?, server);
             // A node counts once, with its slowest listener.
             let node = self.state.responder_at(server);
             let key = (node, node.map_or(server, |_| Endpoint::host_only(server.host)));

@@ -204,7 +204,7 @@ fn marked_frames(
         };
         let reason = words(&reason_of_occurrence(member));
         // Many members may share a finding.
-        let id = member.episode.failure.earlier_cause.unwrap_or(member.headline.id);
+        let id = member.episode.failure.earlier_cause().unwrap_or(member.headline.id);
         let of_finding = if findings.insert(id) { logged.get(&id) } else { None };
         for frame in occurrences(member, observed, of_finding.map_or(&[], Vec::as_slice), entry) {
             mark(frame, &reason);

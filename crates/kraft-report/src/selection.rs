@@ -369,8 +369,8 @@ impl Selection {
             let cited = failure.citations.iter().flat_map(|citation| &citation.places);
             let mut evidence = cited.chain([&failure.first, &failure.last]);
             let has_evidence = self.is_unfiltered || evidence.any(|at| self.contains_place((*at).into()));
-            let mut causes = episode.causes.iter().chain(&failure.earlier_cause);
-            has_evidence || causes.any(|cause| findings.contains(cause))
+            let mut causes = episode.causes.iter().copied().chain(failure.earlier_cause());
+            has_evidence || causes.any(|cause| findings.contains(&cause))
         }
     }
 }

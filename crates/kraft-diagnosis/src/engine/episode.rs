@@ -10,9 +10,9 @@ use kraft_state::thresholds::{MANY_BLIPS, QUIET};
 use kraft_state::{ClusterKey, Occurrences, State};
 use smallvec::SmallVec;
 
-use super::failure::{Failure, Persistence};
+use super::failure::Failure;
+use super::failure_kind::{FailureKind, Persistence};
 use super::recurrence::PastEpisodes;
-use crate::vocabulary::circumstance::Circumstance;
 use crate::vocabulary::component::{Attributes, Component, ComponentKind};
 use crate::vocabulary::finding::{Clients, Location, LoggedFinding, add_client};
 use crate::vocabulary::frames::FrameSet;
@@ -172,24 +172,9 @@ impl Episode {
         self.past.is_none()
     }
 
-    /// Adds a circumstance that only the rest of the capture has shown.
-    pub(crate) const fn add_circumstance(&mut self, circumstance: Circumstance) {
-        self.failure.circumstances.insert(circumstance);
-    }
-
-    /// Removes a circumstance that the rest of the capture has refuted.
-    pub(crate) const fn refute(&mut self, circumstance: Circumstance) {
-        self.failure.circumstances.remove(circumstance);
-    }
-
     /// Makes a `Held` failure `Transient`, so that it only lasts until its last evidence.
     pub(crate) const fn release(&mut self) {
         self.failure.persistence = Persistence::Transient;
-    }
-
-    /// Takes back the end of a past episode, because its component has not worked since.
-    pub(crate) fn reopen(&mut self) {
-        self.past = None;
     }
 
     /// Whether the symptom is shown on packets and not only in the report, and the episode already has its finding.
@@ -253,11 +238,12 @@ impl Episode {
         } else {
             failure.attempts
         };
-        self.failure = Failure {
-            attempts: self.failure.attempts.saturating_add(attempts),
-            is_setback: self.failure.is_setback || failure.is_setback,
-            ..failure.after(&self.failure)
-        };
+        let mut merged = failure.after(&self.failure);
+        merged.attempts = self.failure.attempts.saturating_add(attempts);
+        if self.failure.kind.is_setback() && matches!(merged.kind, FailureKind::Plain) {
+            merged.kind = FailureKind::Setback;
+        }
+        self.failure = merged;
     }
 
     /// The time from the start to the last evidence. A held state has lasted until its recovery.

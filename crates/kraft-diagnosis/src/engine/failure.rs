@@ -3,14 +3,16 @@
 use std::hash::Hash;
 
 use kraft_net::CaptureClock;
-use kraft_protocol::util::{Endpoint, FindingId, Name, NameTable, PduRef, TimeDelta, Timestamp};
-use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_protocol::util::{FindingId, Name, NameTable, PduRef, TimeDelta, Timestamp};
+use kraft_state::facts::ClientKey;
 use kraft_state::thresholds::{EPISODE_GAP, MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, REPEATED, STALE};
 use kraft_state::{ClusterKey, Occurrences, Senders, State};
 
+use super::failure_kind::{FailureKind, Persistence};
+use super::key::{Detail, StoreKey};
 use crate::vocabulary::circumstance::{Circumstance, Circumstances, Effect};
 use crate::vocabulary::component::{Attributes, Component};
-use crate::vocabulary::finding::{Citation, Finding, FindingKey, FindingOrigin, Location};
+use crate::vocabulary::finding::{Citation, Finding, FindingOrigin, Location};
 use crate::vocabulary::frames::FrameSet;
 use crate::vocabulary::hash::hash_of;
 use crate::vocabulary::join_step::JoinStep;
@@ -20,53 +22,12 @@ use crate::vocabulary::repeat::Repeat;
 use crate::vocabulary::rule::{Blame, Rule};
 use crate::vocabulary::sentence::Sentence;
 
-/// How long a component is considered failing after the last evidence of a failure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Persistence {
-    /// A failed attempt. Unless it is repeated, it says nothing about later times.
-    Transient,
-    /// A state that lasts until the component works again, for as long as the capture would show that. With
-    /// [`Detail::Server`], it is the state of one connection, which must have no gap since.
-    Held,
-    /// A [stall](super::open_episode::FailureSink::stall) as it was at its last evidence. If it goes on, its check finds it again
-    /// at the end of the capture.
-    Snapshot,
-    /// A failure that no retry cures. It lasts until the component works again.
-    Final,
-    /// Something that cannot be undone, such as lost records.
-    Damage,
-}
-
-/// The part of a component that fails. Only a success of the same part ends the episode.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Detail {
-    /// The component as a whole.
-    Whole,
-    /// The requests to one server.
-    Server(Endpoint),
-    /// One of its clients.
-    Client(ClientKey),
-    /// The requests with this API key.
-    Api(i16),
-    /// The requests with this API key that are meant for one voter.
-    Voter(i16, i32),
-    /// The requests with this API version.
-    Version(i16),
-    /// The requests for a group or a transactional id.
-    Key(Name),
-    /// A partition while its topic has this id.
-    TopicId([u8; 16]),
-    /// The admin requests for a config resource, a group or a [subject](kraft_state::facts::Subject), by its hash.
-    Resource(u64),
-    /// The requests for a topic or a partition. This and `Resource` must sort last.
-    Target(TopicPartition),
-}
-
-impl Detail {
-    /// The topic or partition that a finding is about, or else the whole component.
-    pub(crate) fn of(finding: &Finding) -> Detail {
-        finding.target.map_or(Detail::Whole, Detail::Target)
-    }
+/// What a symptom says.
+#[derive(Clone, Debug)]
+pub(crate) struct Words {
+    /// The observation, which may have [extents](crate::Extent).
+    pub(crate) text: Sentence,
+    pub(crate) remedy: &'static str,
 }
 
 /// Evidence that a component does not work: one failed attempt, or several in a row.
@@ -76,20 +37,12 @@ pub struct Failure {
     pub symptom: &'static Rule,
     /// The part of the component that fails.
     pub(crate) detail: Detail,
-    /// Tells apart the episodes that the same success ends.
-    pub(crate) variant: FindingKey,
-    /// Set once no later episode may be merged into this past one. The value is the episode's number, which gives it a
-    /// key of its own in the store.
-    pub(crate) closed_as: Option<u32>,
-    /// Whether `seen_in` is part of the episode's key. That is only so if another cluster has had a failure with the same key
-    /// first, so that an episode goes on when its cluster is identified.
-    pub(crate) is_kept_apart: bool,
+    pub(crate) key: StoreKey,
+    pub(crate) kind: FailureKind,
     /// The SASL user of a client, if it is known. A success of another user does not end the episode.
     pub(crate) user: Option<Name>,
-    /// The text of the symptom with its latest numbers, and the remedy. If `None`, only findings describe the episode.
-    pub(crate) words: Option<Box<(Sentence, &'static str)>>,
-    /// For slow responses, the latency that the text states. An episode keeps the text of its slowest failure.
-    pub peak: TimeDelta,
+    /// The words of the symptom with its latest numbers. If `None`, only findings describe the episode.
+    pub(crate) words: Option<Box<Words>>,
     /// The client, server, partition and error code of the latest failure.
     pub attributes: Attributes,
     /// The cluster of the server whose message or event shows the failure, if that is known. A failure at an unidentified
@@ -97,8 +50,6 @@ pub struct Failure {
     pub(crate) seen_in: Option<ClusterKey>,
     /// The cluster that was last seen on the hosts around that server at the time, if its id was known.
     pub(crate) seen_beside: Option<ClusterKey>,
-    /// The cause of an episode that this one replaces at the end of the capture. The log has the occurrences under that id.
-    pub earlier_cause: Option<FindingId>,
     /// The step of joining that fails, in case the component is a node.
     pub(crate) step: Option<JoinStep>,
     /// For a connection that fails, how it ends.
@@ -111,9 +62,6 @@ pub struct Failure {
     pub first: Location,
     /// The latest evidence of the failure.
     pub last: Location,
-    /// The time until which the failure is known to last beyond its latest evidence, as a throttle that announces its
-    /// length does. `Timestamp::MIN` for others.
-    pub(crate) known_end: Timestamp,
     /// The packets that show a state. Without any, `first` and `last` are cited.
     pub citations: Vec<Citation>,
     /// The number of failed attempts.
@@ -123,14 +71,6 @@ pub struct Failure {
     /// The time for which this is a normal step, such as a rebalance. A shorter episode does not count at all.
     pub(super) grace: TimeDelta,
     pub(super) circumstances: Circumstances,
-    /// Whether the episode is serious however short it is, like a restart.
-    pub(crate) is_setback: bool,
-    /// Whether the failure is that the records in the ledger are proven not to add up.
-    pub(crate) is_remainder: bool,
-    /// Whether the failure passes by itself, like slowness or a retriable error.
-    pub(super) fades: bool,
-    /// Set if each attempt is a normal step, so that only a loop of them counts.
-    pub(crate) repeat: Option<Box<Repeat>>,
 }
 
 impl AsRef<Rule> for Failure {
@@ -146,32 +86,24 @@ impl Failure {
         Failure {
             symptom,
             detail: Detail::Whole,
-            variant: FindingKey::default(),
-            closed_as: None,
-            is_kept_apart: false,
+            key: StoreKey::default(),
+            kind: FailureKind::Plain,
             user: None,
             words: None,
-            peak: TimeDelta::ZERO,
             attributes: Attributes::default(),
             seen_in: None,
             seen_beside: None,
-            earlier_cause: None,
             step: symptom.step,
             outcome: None,
             max_gap: EPISODE_GAP,
             max_pause: EPISODE_GAP,
             first: at,
             last: at,
-            known_end: Timestamp::MIN,
             citations: Vec::new(),
             attempts: 1,
             persistence: Persistence::Transient,
             grace: TimeDelta::ZERO,
-            circumstances: Circumstances::default(),
-            is_setback: false,
-            is_remainder: false,
-            fades: false,
-            repeat: None,
+            circumstances: Circumstances::NONE,
         }
     }
 
@@ -187,7 +119,10 @@ impl Failure {
     pub(crate) fn of_finding(finding: &Finding, origin: &FindingOrigin, detail: Detail) -> Failure {
         Failure {
             detail,
-            variant: finding.key(origin.event).and(origin.attributes.cluster),
+            key: StoreKey {
+                variant: finding.key(origin.event).and(origin.attributes.cluster),
+                ..StoreKey::default()
+            },
             attributes: origin.attributes,
             ..Failure::new(finding.rule, origin.location).proven()
         }
@@ -232,7 +167,7 @@ impl Failure {
     /// Sets the text, which only states what was observed, and the remedy. The text may have
     /// [extents](crate::Extent).
     pub(crate) fn saying(mut self, text: Sentence, remedy: &'static str) -> Failure {
-        self.words = Some(Box::new((text, remedy)));
+        self.words = Some(Box::new(Words { text, remedy }));
         self
     }
 
@@ -258,13 +193,13 @@ impl Failure {
 
     /// Gives each `key` its own episode.
     pub(crate) fn separate_for(mut self, key: impl Hash) -> Failure {
-        self.variant.hash = hash_of(key);
+        self.key.variant.hash = hash_of(key);
         self
     }
 
     /// Whether the failure is [separate for](Failure::separate_for) this key.
     pub(crate) fn is_for(&self, key: impl Hash) -> bool {
-        self.variant.hash == hash_of(key)
+        self.key.variant.hash == hash_of(key)
     }
 
     /// Sets the client that shows the failure.
@@ -313,35 +248,71 @@ impl Failure {
 
     /// Adds a circumstance if it `applies`.
     pub(crate) const fn given_if(mut self, applies: bool, circumstance: Circumstance) -> Failure {
-        if applies {
-            self.circumstances.insert(circumstance);
+        self.circumstances = self.circumstances.and_if(applies, circumstance);
+        self
+    }
+
+    /// Sets the kind, which is otherwise [plain](FailureKind::Plain).
+    pub(crate) fn of_kind(mut self, kind: FailureKind) -> Failure {
+        self.kind = kind;
+        self
+    }
+
+    /// Makes it a [setback](FailureKind::Setback).
+    pub(crate) fn setback(self) -> Failure {
+        self.of_kind(FailureKind::Setback)
+    }
+
+    /// Makes it a [remainder](FailureKind::Remainder) that replaces no other episode.
+    pub(crate) fn remainder(self) -> Failure {
+        self.of_kind(FailureKind::Remainder { earlier_cause: None })
+    }
+
+    /// Makes it one repeat of a [loop](FailureKind::Loop).
+    pub(crate) fn looping(self, repeat: Repeat) -> Failure {
+        self.of_kind(FailureKind::Loop(Box::new(repeat)))
+    }
+
+    /// Makes its attempts the repeats of a loop in which the component is [stuck](FailureKind::Stuck).
+    pub(crate) fn stuck_in(self, repeat: Repeat) -> Failure {
+        self.of_kind(FailureKind::Stuck(Box::new(repeat)))
+            .lasting(Persistence::Final)
+    }
+}
+
+impl Failure {
+    /// For slow responses, the latency that the text states.
+    pub const fn peak(&self) -> Option<TimeDelta> {
+        match self.kind {
+            FailureKind::Slow { peak } => Some(peak),
+            _ => None,
         }
-        self
     }
 
-    /// Makes the episode serious however short it is.
-    pub(crate) const fn setback(mut self) -> Failure {
-        self.is_setback = true;
-        self
+    /// For a remainder, the cause of an episode that it replaces. The log has the occurrences under that id.
+    pub const fn earlier_cause(&self) -> Option<FindingId> {
+        match self.kind {
+            FailureKind::Remainder { earlier_cause } => earlier_cause,
+            _ => None,
+        }
     }
 
-    /// Marks a proven remainder of the ledger, which `--follow` prints even if it is a warning or follows from another fault.
-    pub(crate) const fn remainder(mut self) -> Failure {
-        self.is_remainder = true;
-        self
+    /// Whether the failure is known to last beyond this time.
+    pub(super) fn outlasts(&self, time: Timestamp) -> bool {
+        self.kind.known_end() > Some(time)
     }
 
-    /// Marks a failure that goes away by itself. It can be over without evidence of a recovery, and its short episodes
-    /// are no longer a warning after `LONG_AGO`.
-    pub(crate) const fn fading(mut self) -> Failure {
-        self.fades = true;
-        self
+    /// The time of the latest evidence, or the known end if that is later.
+    fn end(&self) -> Timestamp {
+        self.kind
+            .known_end()
+            .map_or(self.last.at.time, |end| end.max(self.last.at.time))
     }
 
-    /// Makes each attempt a repeat. The episode only counts once they form a [loop](crate::vocabulary::repeat).
-    pub(crate) fn looping(mut self, repeat: Repeat) -> Failure {
-        self.repeat = Some(Box::new(repeat));
-        self
+    /// Its words with another text, if it has any.
+    pub(crate) fn words_with(&self, text: Sentence) -> Option<Words> {
+        let remedy = self.words.as_ref()?.remedy;
+        Some(Words { text, remedy })
     }
 
     /// The facts that have changed the status.
@@ -378,7 +349,7 @@ impl Failure {
 
     /// Whether the failure passes by itself, given its circumstances.
     pub(crate) fn fades(&self) -> bool {
-        (self.fades || self.has(Effect::Fades)) && !self.has(Effect::Problem)
+        (self.kind.fades() || self.has(Effect::Fades)) && !self.has(Effect::Problem)
     }
 
     /// Whether the circumstances limit the failure to a note.
@@ -408,7 +379,7 @@ impl Failure {
 
     /// Whether the attempts are repeats, but too few or too rare for a loop.
     pub(crate) fn is_routine(&self) -> bool {
-        self.repeat.as_ref().is_some_and(|repeat| !repeat.is_loop(self.seen()))
+        self.kind.repeat().is_some_and(|repeat| !repeat.is_loop(self.seen()))
     }
 
     /// Whether the attempts are redirects that the client seems to have followed, because they were few or stopped
@@ -440,7 +411,7 @@ impl Failure {
     /// Whether the episode is at most a warning: a circumstance mitigates it, or it is a loop with progress.
     pub(crate) fn is_tolerable(&self) -> bool {
         let has_progress = |repeat: &Repeat| repeat.has_progress(self.seen());
-        self.is_mitigated() || self.repeat.as_deref().is_some_and(has_progress)
+        self.is_mitigated() || self.kind.repeat().is_some_and(has_progress)
     }
 
     /// Whether the last evidence is too old to show that the failure still exists at `now`. A loop only becomes stale
@@ -449,12 +420,12 @@ impl Failure {
         let silence = now - self.last.at.time;
         match self.persistence() {
             _ if self.has(Effect::LastSeen) => !self.has(Effect::Problem),
-            Persistence::Transient if self.repeat.is_some() => silence > STALE.max(self.seen().mean_interval() * 2),
-            // The next slow response may be on its way, or its client may send rarely.
-            Persistence::Transient if self.is_slowness() => {
-                silence > STALE + self.seen().duration().min(self.peak.max(MAX_NORMAL_WAIT))
-            }
-            Persistence::Transient => silence > STALE,
+            Persistence::Transient => match self.kind {
+                FailureKind::Loop(_) | FailureKind::Stuck(_) => silence > STALE.max(self.seen().mean_interval() * 2),
+                // The next slow response may be on its way, or its client may send rarely.
+                FailureKind::Slow { peak } => silence > STALE + self.seen().duration().min(peak.max(MAX_NORMAL_WAIT)),
+                _ => silence > STALE,
+            },
             // A client that has moved to another broker never shows the end of its slowness.
             Persistence::Final => self.fades() && silence > MAX_NORMAL_WAIT,
             Persistence::Snapshot => true,
@@ -478,14 +449,9 @@ impl Failure {
     pub(super) fn after(mut self, earlier: &Failure) -> Failure {
         self.first = std::cmp::min_by_key(earlier.first, self.first, |first| first.at.frame);
         self.last = std::cmp::max_by_key(earlier.last, self.last, |last| last.at.frame);
-        self.known_end = self.known_end.max(earlier.known_end);
         self.outcome = self.outcome.or(earlier.outcome);
         self.seen_in = self.seen_in.or(earlier.seen_in);
-        if let (Some(repeat), Some(earlier)) = (&mut self.repeat, &earlier.repeat) {
-            repeat.intersect(earlier);
-        }
-        if earlier.peak > self.peak {
-            self.peak = earlier.peak;
+        if earlier.peak() > self.peak() {
             self.words.clone_from(&earlier.words);
             self.citations.clone_from(&earlier.citations);
         } else if !self.citations.is_empty()
@@ -493,6 +459,7 @@ impl Failure {
         {
             self.citations.insert(0, first.clone());
         }
+        self.kind.merge(&earlier.kind);
         self
     }
 
@@ -512,9 +479,7 @@ impl Failure {
         }
         let end = match self.persistence() {
             Persistence::Held => now,
-            Persistence::Transient | Persistence::Snapshot | Persistence::Final | Persistence::Damage => {
-                self.last.at.time.max(self.known_end)
-            }
+            Persistence::Transient | Persistence::Snapshot | Persistence::Final | Persistence::Damage => self.end(),
         };
         clock.observed_time(self.first.at.time, end).max(TimeDelta::ZERO)
     }
@@ -531,7 +496,7 @@ impl Failure {
     /// The time from the start of the failure to its latest evidence, or to its known end.
     pub(crate) fn period(&self) -> Period {
         let mut period = Period::between(self.first.at, self.last.at);
-        period.last.time = period.last.time.max(self.known_end);
+        period.last.time = self.end();
         period
     }
 
@@ -540,7 +505,7 @@ impl Failure {
         self.symptom.is_state
             || self.symptom.blame == Blame::Outage
             || self.is_slowness()
-            || self.repeat.is_some()
+            || self.kind.repeat().is_some()
             || self.persistence == Persistence::Held
     }
 
@@ -555,8 +520,8 @@ impl Failure {
     }
 
     /// Whether the failure is that requests to a server are slow.
-    pub(crate) fn is_slowness(&self) -> bool {
-        self.peak > TimeDelta::ZERO
+    pub(crate) const fn is_slowness(&self) -> bool {
+        self.peak().is_some()
     }
 
     /// The failed attempts.
@@ -572,9 +537,9 @@ impl Failure {
         }
     }
 
-    /// The cluster in the key of the failure's episode, if it is [kept apart](Failure::is_kept_apart).
+    /// The cluster in the key of the failure's episode, if it is [kept apart](StoreKey::is_kept_apart).
     pub(crate) fn cluster_in_key(&self) -> Option<ClusterKey> {
-        if self.is_kept_apart { self.seen_in } else { None }
+        if self.key.is_kept_apart { self.seen_in } else { None }
     }
 
     /// Whether the failure is known to be in another cluster than this one, which is `None` if it is unknown.
@@ -589,12 +554,12 @@ impl Failure {
 
     /// Replaces topic ids with the topic names that are known by now.
     pub(super) fn name_topics(&mut self, names: &NameTable) {
-        self.variant = self.variant.named(names);
+        self.key.variant = self.key.variant.named(names);
         self.attributes.target = self.attributes.target.map(|target| target.named(names));
         if let Detail::Target(target) = &mut self.detail {
             *target = target.named(names);
         }
-        if let Some((text, _)) = self.words.as_deref_mut() {
+        if let Some(Words { text, .. }) = self.words.as_deref_mut() {
             text.name_topics(names);
         }
         for citation in &mut self.citations {

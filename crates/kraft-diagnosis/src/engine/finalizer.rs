@@ -1,5 +1,5 @@
-//! Records what the checks find at the end of the capture: failures that only silence or totals show, and corrections of
-//! earlier episodes in hindsight.
+//! Records the failures that only silence or totals show at the end of the capture. `revision` has the corrections of
+//! earlier episodes.
 
 use std::sync::Arc;
 
@@ -9,19 +9,19 @@ use kraft_state::{Occurrences, State};
 
 use super::Engine;
 use super::episode::Episode;
-use super::failure::{Detail, Failure, Persistence};
+use super::failure::Failure;
+use super::failure_kind::Persistence;
+use super::key::Detail;
 use super::open_episode::{EpisodeWriter, FailureSink, OpenEpisode};
-use crate::vocabulary::circumstance::Circumstance;
 use crate::vocabulary::component::Component;
 use crate::vocabulary::finding::{Finding, FindingKey, FindingOrigin, LoggedFinding};
-use crate::vocabulary::rule::{Rule, RuleRole};
-use crate::vocabulary::sentence::Sentence;
+use crate::vocabulary::rule::RuleRole;
 
 /// The output of the checks at the end of the capture. It works on a copy of the engine, because a live capture goes on
 /// after a report. Unlike a [`Recorder`](super::recorder::Recorder), it adds no expert items and evicts nothing.
 pub(crate) struct Finalizer<'a> {
-    engine: Engine,
-    state: &'a State,
+    pub(super) engine: Engine,
+    pub(super) state: &'a State,
 }
 
 impl<'a> Finalizer<'a> {
@@ -62,52 +62,6 @@ impl<'a> Finalizer<'a> {
         self.failure(component, failure).record_cause(finding)
     }
 
-    /// Ends the open episodes with these symptoms if the state shows that they are over.
-    pub(crate) fn resolve(&mut self, symptoms: &[&Rule], is_over: impl Fn(&Episode, &State) -> bool) {
-        for episode in self.with_symptoms(symptoms) {
-            if episode.is_open() && is_over(&episode, self.state) {
-                self.end_at_last_evidence(episode);
-            }
-        }
-    }
-
-    /// Adds a circumstance to the episodes with these symptoms to which it `applies`.
-    pub(crate) fn qualify(
-        &mut self,
-        symptoms: &[&Rule],
-        circumstance: Circumstance,
-        applies: impl Fn(&Episode, &Engine) -> bool,
-    ) {
-        self.revise(symptoms, |episode, engine| {
-            if applies(episode, engine) {
-                episode.add_circumstance(circumstance);
-            }
-            true
-        });
-    }
-
-    /// Lets a check change the words, causes and circumstances of the open and past episodes with these symptoms, and
-    /// of each of their periods. The closure returns whether to keep the episode or period.
-    pub(crate) fn revise(&mut self, symptoms: &[&Rule], revise: impl Fn(&mut Episode, &Engine) -> bool) {
-        for original in self.with_symptoms(symptoms) {
-            let mut sum = Episode::clone(&original);
-            sum.parts.retain_mut(|part| {
-                part.causes = self.engine.causes_during(&sum.causes, part.extent());
-                revise(part, &self.engine)
-            });
-            if revise(&mut sum, &self.engine) {
-                self.engine.replace(&original, sum);
-            } else {
-                self.engine.discard(&original);
-            }
-        }
-    }
-
-    /// Removes the [current](Engine::current) episode with this symptom, because it has turned out to be no failure.
-    pub(crate) fn retract(&mut self, component: Component, symptom: &Rule) {
-        self.engine.discard_current(component, symptom);
-    }
-
     /// The open and past episodes of one detail of a component whose failure `is_wanted`.
     pub(crate) fn find(
         &self,
@@ -119,70 +73,6 @@ impl<'a> Finalizer<'a> {
         let past = self.engine.past.of_detail(component, detail);
         let episodes = open.iter().chain(past);
         Vec::from_iter(episodes.filter(|episode| is_wanted(&episode.failure)).cloned())
-    }
-
-    /// Like [`find`](Self::find), but also removes the episodes.
-    pub(crate) fn take(
-        &mut self,
-        component: Component,
-        detail: Detail,
-        is_taken: impl Fn(&Failure) -> bool,
-    ) -> Vec<Arc<Episode>> {
-        let taken = self.find(component, detail, is_taken);
-        for episode in &taken {
-            self.engine.discard(episode);
-        }
-        taken
-    }
-
-    /// Removes the episodes of groups and partitions whose state is a mix of two clusters. An error that a server has
-    /// sent is true in either.
-    pub(crate) fn retract_mixed(&mut self) {
-        let namespaces = self.state.names.namespaces();
-        let is_mixed = |episode: &&Arc<Episode>| {
-            episode.failure.attributes.error.is_none()
-                && episode
-                    .component
-                    .group_and_topic()
-                    .any(|name| namespaces.is_mixed(name))
-        };
-        let mixed: Vec<_> = self.engine.episodes().filter(is_mixed).cloned().collect();
-        for episode in mixed {
-            self.engine.discard(&episode);
-        }
-    }
-
-    /// Withdraws the causes with this rule that later traffic has refuted. Their expert items stay.
-    pub(crate) fn withdraw(&mut self, rule: &Rule, is_refuted: impl Fn(&LoggedFinding) -> bool) {
-        self.engine
-            .log
-            .findings
-            .retain(|_, logged| logged.finding.rule != rule || !is_refuted(logged));
-    }
-
-    /// Replaces the text and the remedy of a cause, for a conclusion that is drawn from several findings. Its expert
-    /// items stay.
-    pub(crate) fn reword(&mut self, cause: FindingId, text: Sentence, remedy: impl Into<Sentence>) {
-        if let Some(logged) = self.engine.log.findings.get_mut(&cause) {
-            let finding = &mut Arc::make_mut(logged).finding;
-            finding.text = text;
-            finding.remedy = remedy.into();
-        }
-    }
-
-    /// Adds a cause to the open and past episodes of a component that it explains.
-    pub(crate) fn explain(&mut self, component: Component, cause: FindingId, is_explained: impl Fn(&Episode) -> bool) {
-        for episode in self
-            .engine
-            .open
-            .of_mut(component)
-            .iter_mut()
-            .chain(self.engine.past.of_mut(component))
-        {
-            if is_explained(episode) {
-                Arc::make_mut(episode).add_cause(cause);
-            }
-        }
     }
 
     /// Translates the settings in the remedies of clients that only showed their library after the finding, as a client
@@ -222,14 +112,6 @@ impl<'a> Finalizer<'a> {
                 self.engine.end(episode, None, &self.state.capture.clock);
             }
         }
-    }
-
-    fn with_symptoms(&self, symptoms: &[&Rule]) -> Vec<Arc<Episode>> {
-        self.engine
-            .episodes()
-            .filter(|episode| symptoms.contains(&episode.failure.symptom))
-            .cloned()
-            .collect()
     }
 }
 

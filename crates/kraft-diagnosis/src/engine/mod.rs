@@ -4,12 +4,15 @@ pub(crate) mod depth;
 pub(crate) mod episode;
 pub(crate) mod eviction;
 pub(crate) mod failure;
+pub(crate) mod failure_kind;
 pub(crate) mod finalizer;
+pub(crate) mod key;
 pub(crate) mod log;
 pub(crate) mod open_episode;
 mod outages;
 pub(crate) mod recorder;
 mod recurrence;
+mod revision;
 pub(crate) mod status;
 pub(crate) mod store;
 
@@ -24,7 +27,9 @@ use smallvec::SmallVec;
 
 use self::depth::AnalysisDepth;
 use self::episode::Episode;
-use self::failure::{Detail, Failure, Persistence};
+use self::failure::Failure;
+use self::failure_kind::Persistence;
+use self::key::Detail;
 use self::log::ExpertLog;
 use self::outages::Outages;
 use self::recurrence::EpisodeWindow;
@@ -258,7 +263,7 @@ impl Engine {
         spare
     }
 
-    /// Decides whether a new failure is [kept apart](Failure::is_kept_apart), because clusters may have the same addresses
+    /// Decides whether a new failure is [kept apart](key::StoreKey::is_kept_apart), because clusters may have the same addresses
     /// and client ids. If its cluster is unknown, it continues the open episode that has had the last failure.
     ///
     /// Damage has one episode in all clusters. Its status does not depend on its length, and its expert items must be the
@@ -270,13 +275,13 @@ impl Engine {
         let open = self.open.in_any_cluster(component, failure).iter();
         if let Some(own) = failure.seen_in {
             let mut all = open.chain(self.past.in_any_cluster(component, failure));
-            failure.is_kept_apart = all.any(|other| match other.failure.cluster_in_key() {
+            failure.key.is_kept_apart = all.any(|other| match other.failure.cluster_in_key() {
                 Some(cluster) => cluster == own,
                 None => other.failure.is_of_other_cluster(Some(own)),
             });
         } else if let Some(latest) = open.max_by_key(|other| other.failure.last.at.frame) {
             failure.seen_in = latest.failure.seen_in;
-            failure.is_kept_apart = latest.failure.is_kept_apart;
+            failure.key.is_kept_apart = latest.failure.key.is_kept_apart;
         }
     }
 
@@ -328,7 +333,7 @@ impl Engine {
         if (has_lasted && is_far) || would_blur {
             let mut closed = Episode::clone(earlier);
             self.past.remove(&closed);
-            closed.failure.closed_as = Some(closed.number);
+            closed.failure.key.closed_as = Some(closed.number);
             self.past.insert(Arc::new(closed));
         }
     }

@@ -6,7 +6,8 @@ use kraft_protocol::util::FindingId;
 
 use super::Engine;
 use super::episode::Episode;
-use super::failure::{Detail, Failure};
+use super::failure::Failure;
+use super::key::Detail;
 use crate::vocabulary::component::Component;
 use crate::vocabulary::finding::{Finding, FindingKey, FindingOrigin, LoggedFinding};
 use crate::vocabulary::rule::{Rule, RuleRole};

@@ -15,7 +15,9 @@ use smallvec::SmallVec;
 
 use super::Engine;
 use super::episode::Episode;
-use super::failure::{Detail, Failure, Persistence};
+use super::failure::Failure;
+use super::failure_kind::Persistence;
+use super::key::Detail;
 use super::log::ExpertItem;
 use super::open_episode::{EpisodeWriter, FailureSink, OpenEpisode};
 use crate::vocabulary::component::Component;

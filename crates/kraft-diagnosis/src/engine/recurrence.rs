@@ -54,7 +54,7 @@ impl EpisodeWindow {
     /// been the case.
     pub(crate) fn add(&mut self, episode: &Failure, length: TimeDelta) -> Option<TimeDelta> {
         let start = episode.first.at.time;
-        let is_serious = episode.is_setback || length >= MIN_SUSTAINED_TIME;
+        let is_serious = episode.kind.is_setback() || length >= MIN_SUSTAINED_TIME;
         self.starts.retain(|(earlier, _)| start - *earlier <= WINDOW);
         // Failures on several connections at once are one event.
         match self.starts.last_mut() {

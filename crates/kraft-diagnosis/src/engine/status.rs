@@ -8,7 +8,8 @@ use kraft_state::State;
 use kraft_state::thresholds::{LATE_RESPONSE, LONG_AGO, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, REPEATED};
 
 use super::episode::Episode;
-use super::failure::{Failure, Persistence};
+use super::failure::Failure;
+use super::failure_kind::Persistence;
 use super::recurrence::PastEpisodes;
 use crate::say;
 use crate::vocabulary::circumstance::Effect;
@@ -33,7 +34,7 @@ pub(crate) struct Judgment {
 impl Judgment {
     /// Whether the symptom is worth an entry. A brief transient failure is not.
     pub(crate) fn is_notable(&self) -> bool {
-        let min_length = if self.episode.failure.is_setback {
+        let min_length = if self.episode.failure.kind.is_setback() {
             LATE_RESPONSE
         } else {
             MIN_SUSTAINED_TIME
@@ -47,7 +48,7 @@ impl Judgment {
     pub(crate) fn period(&self, state: &State) -> Period {
         let episode = &self.episode;
         let extent = episode.extent();
-        if episode.failure.known_end > state.now {
+        if episode.failure.outlasts(state.now) {
             Period::between(extent.first, state.latest_frame())
         } else if self.is_ongoing && episode.failure.is_held() && episode.recovered_at().is_none() {
             Period::between(extent.first, episode.judged_at(state))
@@ -83,7 +84,7 @@ impl Judgment {
             Extent::HowOften if matches!(span, Argument::Measure(0)) => {
                 say!("{times} times within a second", times = measured(attempts)).into()
             }
-            Extent::HowOften if self.episode.failure.repeat.is_some() => say!(
+            Extent::HowOften if self.episode.failure.kind.repeat().is_some() => say!(
                 "{times} times in {seconds} s (every {interval})",
                 times = measured(attempts),
                 seconds = span,
@@ -115,8 +116,8 @@ impl Judgment {
             Extent::InCommon => self
                 .episode
                 .failure
-                .repeat
-                .as_deref()
+                .kind
+                .repeat()
                 .and_then(Repeat::describe_common)
                 .into(),
             Extent::Seconds => length,
@@ -136,7 +137,10 @@ pub(crate) fn judge(
     clock: &CaptureClock,
 ) -> Option<Judgment> {
     // A repeat is no failed attempt, and a loop has its own evidence of progress.
-    let has_worked = has_worked || open.or(past).is_some_and(|episode| episode.failure.repeat.is_some());
+    let has_worked = has_worked
+        || open
+            .or(past)
+            .is_some_and(|episode| episode.failure.kind.repeat().is_some());
     // A client that has stopped coming back may work at the broker to which it was sent.
     let has_worked =
         has_worked || open.is_some_and(|episode| episode.failure.is_redirect() && episode.failure.is_stale(now));
@@ -170,7 +174,7 @@ pub(crate) fn judge(
             episode: Arc::clone(total),
             length: past.longest,
             is_ongoing: at_end.is_some()
-                || total.failure.known_end > now
+                || total.failure.outlasts(now)
                 || (keeps_recurring(total, now) && !has_faded(&total.failure, has_worked, now)),
         })
     });
@@ -231,7 +235,7 @@ fn keeps_recurring(sum: &Episode, now: Timestamp) -> bool {
     // consequence such as slowness do not, because each may have another culprit.
     let is_series = sum.parts.len() >= REPEATED as usize && sum.failure.symptom.blame != Blame::Consequence;
     // A setback such as a restart always ends with a recovery. The fault is that it recurs.
-    let has_recovered = sum.recovered_at().is_some() && !sum.failure.is_setback;
+    let has_recovered = sum.recovered_at().is_some() && !sum.failure.kind.is_setback();
     let recent = match sum.parts.last() {
         Some(latest) if has_recovered && !is_series => latest,
         _ => sum,
@@ -253,7 +257,8 @@ mod tests {
 
     use super::*;
     use crate::engine::Engine;
-    use crate::engine::failure::Detail;
+    use crate::engine::failure_kind::FailureKind;
+    use crate::engine::key::Detail;
     use crate::engine::open_episode::{FailureSink, any_of};
     use crate::engine::recorder::Recorder;
     use crate::vocabulary::circumstance::Circumstance;
@@ -328,7 +333,10 @@ mod tests {
     #[test]
     fn slowness_without_further_evidence_only_stays_a_warning_if_it_has_lasted() {
         let statuses = |start| {
-            let slow = attempt(20).since(at(start)).lasting(Persistence::Final).fading();
+            let slow = attempt(20)
+                .since(at(start))
+                .lasting(Persistence::Final)
+                .of_kind(FailureKind::Passing);
             [50, 51, 9000].map(|now| status_after(&[(vec![slow.clone()], None)], true, now))
         };
         assert_eq!(
@@ -341,7 +349,12 @@ mod tests {
     #[test]
     fn retriable_blips_only_stay_a_warning_if_they_were_one_for_long() {
         let hours_after = |count: i64| {
-            let blip = |index: i64| (vec![attempt(index * 5).fading()], Some(index * 5 + 1));
+            let blip = |index: i64| {
+                (
+                    vec![attempt(index * 5).of_kind(FailureKind::Passing)],
+                    Some(index * 5 + 1),
+                )
+            };
             status_after(&Vec::from_iter((0..count).map(blip)), true, 9000)
         };
         // The tenth blip makes the warning.

@@ -7,7 +7,8 @@ use foldhash::HashMap;
 use kraft_protocol::util::{NameTable, OrderBy};
 
 use super::episode::Episode;
-use super::failure::{Detail, Failure};
+use super::failure::Failure;
+use super::key::Detail;
 use crate::vocabulary::component::Component;
 
 /// The episodes of each component, sorted by detail and variant. A copy shares them until they change.
@@ -22,8 +23,8 @@ fn compare_in_any_cluster(left: &Failure, right: &Failure) -> Ordering {
     // The names are only compared if all else is equal.
     left.detail
         .cmp(&right.detail)
-        .then_with(|| (left.variant, left.user).cmp(&(right.variant, right.user)))
-        .then_with(|| left.closed_as.cmp(&right.closed_as))
+        .then_with(|| (left.key.variant, left.user).cmp(&(right.key.variant, right.user)))
+        .then_with(|| left.key.closed_as.cmp(&right.key.closed_as))
         .then_with(|| left.symptom.info.name.cmp(right.symptom.info.name))
 }
 

@@ -36,7 +36,7 @@ impl<'a> EntryGroup<'a> {
         // the one with the highest latency, and among problems that are over, the longest in whole minutes.
         members.order_by(|member| {
             let minutes = member.is_over.then(|| member.period.length().as_secs_f64() as u64 / 60);
-            let weight = Reverse((member.episode.failure.peak, minutes));
+            let weight = Reverse((member.episode.failure.peak(), minutes));
             let began = (member.headline.occurrences.first.frame, member.headline.id);
             let has_stopped = member.state != EntryState::Ongoing;
             (

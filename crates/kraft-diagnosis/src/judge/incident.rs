@@ -13,7 +13,7 @@ use super::entry_group::{EntryGroup, group_by_cause, order};
 use super::judged_episode::JudgedEpisode;
 use super::links::{Entity, Links, holds_up_node};
 use super::problems::JudgedCapture;
-use crate::engine::failure::Persistence;
+use crate::engine::failure_kind::Persistence;
 use crate::vocabulary::component::{Component, ComponentKind, Status};
 use crate::vocabulary::hash::hash_of;
 use crate::vocabulary::period::{EntryState, Period};

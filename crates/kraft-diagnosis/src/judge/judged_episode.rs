@@ -11,7 +11,8 @@ use kraft_state::thresholds::MIN_OUTAGE_TIME;
 use kraft_state::{ClusterKey, State, UNKNOWN_TOPIC};
 
 use crate::engine::episode::Episode;
-use crate::engine::failure::{Detail, Persistence};
+use crate::engine::failure_kind::{FailureKind, Persistence};
+use crate::engine::key::Detail;
 use crate::vocabulary::component::{Component, ComponentKind, Status};
 use crate::vocabulary::finding::{Citation, Location, LoggedFinding};
 use crate::vocabulary::hash::hash_of;
@@ -107,7 +108,7 @@ impl JudgedEpisode {
 
     /// Whether the problem is that records are proven not to add up.
     pub fn is_remainder(&self) -> bool {
-        self.episode.failure.is_remainder && self.status <= Status::Warning
+        matches!(self.episode.failure.kind, FailureKind::Remainder { .. }) && self.status <= Status::Warning
     }
 
     /// Whether the problem only repeats an error that healthy clients get, too. The table of errors has those.
@@ -222,7 +223,7 @@ impl JudgedEpisode {
     /// symptom with the same cause. Each violation of the protocol is a problem of its own.
     pub fn keys(&self) -> [u64; 3] {
         let variant = if self.is_violation() {
-            self.episode.failure.variant.hash
+            self.episode.failure.key.variant.hash
         } else {
             0
         };

@@ -7,7 +7,7 @@ use kraft_state::{ClientRole, HostSet, State};
 
 use super::entry_group::EntryGroup;
 use super::judged_episode::JudgedEpisode;
-use crate::engine::failure::Detail;
+use crate::engine::key::Detail;
 use crate::vocabulary::component::{Component, ComponentKind, Status};
 use crate::vocabulary::finding::FindingOrigin;
 use crate::vocabulary::sentence::Certainty;

@@ -13,7 +13,8 @@ use kraft_state::{Occurrences, State};
 use super::judged_episode::JudgedEpisode;
 use crate::engine::Engine;
 use crate::engine::episode::{Episode, MAX_CAUSES};
-use crate::engine::failure::Persistence;
+use crate::engine::failure::Words;
+use crate::engine::failure_kind::Persistence;
 use crate::engine::log::ExpertLog;
 use crate::engine::status::{Judgment, judge};
 use crate::engine::store::EpisodeStore;
@@ -377,7 +378,7 @@ impl<'a> JudgedCapture<'a> {
     /// The words of a symptom with their numbers. Returns `None` if only findings describe it.
     fn describe(&mut self, judgment: &Judgment) -> Option<Arc<LoggedFinding>> {
         let episode = &judgment.episode;
-        let (text, remedy) = *episode.failure.words.clone()?;
+        let Words { text, remedy } = *episode.failure.words.clone()?;
         let text = text.with_extents(|extent| judgment.extent(extent)).symptom();
         let finding = episode
             .failure

@@ -105,15 +105,28 @@ circumstances! {
 }
 
 /// A set of circumstances.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Circumstances(u32);
 
 const _: () = assert!(EFFECTS.len() <= u32::BITS as usize);
 
 impl Circumstances {
-    /// Adds a circumstance.
-    pub(crate) const fn insert(&mut self, circumstance: Circumstance) {
-        self.0 |= 1 << circumstance as u32;
+    /// The empty set.
+    pub(crate) const NONE: Circumstances = Circumstances(0);
+
+    /// The set with another circumstance.
+    pub(crate) const fn and(self, circumstance: Circumstance) -> Circumstances {
+        self.and_if(true, circumstance)
+    }
+
+    /// The set with another circumstance, if that `applies`.
+    pub(crate) const fn and_if(self, applies: bool, circumstance: Circumstance) -> Circumstances {
+        Circumstances(self.0 | (applies as u32) << circumstance as u32)
+    }
+
+    /// Adds those of another set.
+    pub(crate) const fn extend(&mut self, other: Circumstances) {
+        self.0 |= other.0;
     }
 
     /// Removes a circumstance.

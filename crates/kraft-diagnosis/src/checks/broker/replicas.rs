@@ -139,10 +139,10 @@ pub(super) fn on_caught_up(change: &PartitionChange, context: &Context, out: &mu
 
 /// Adds the brokers that are not in sync, and drops the offline partitions of deleted topics.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
-    out.revise(&[&PARTITION_OFFLINE], |episode, _| {
+    out.drop_if(&[&PARTITION_OFFLINE], |episode, _| {
         let is_deleted =
             matches!(episode.failure.detail, Detail::TopicId(id) if state.partitions.replicas.deleted.get(&id).is_some());
-        !(is_deleted && episode.is_open())
+        is_deleted && episode.is_open()
     });
     for (node, failure) in out_of_sync_brokers(state) {
         if let Some(failure) = failure.without_gap(Component::Broker(node), state) {

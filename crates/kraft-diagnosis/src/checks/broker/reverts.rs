@@ -36,8 +36,7 @@ pub(super) fn on_revert(subject: ChangeSubject, context: &Context, out: &mut Rec
     let failure = Failure::new(&CHANGE_REVERTED, at)
         .saying(text, remedy)
         .separate_for(subject)
-        .looping(Repeat::new(Some(at.at.time)))
-        .fading();
+        .looping(Repeat::new(Some(at.at.time)));
     out.failure(component, failure);
 }
 

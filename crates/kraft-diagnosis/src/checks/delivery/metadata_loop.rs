@@ -92,14 +92,13 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     }
     let faults = Faults::new(out.engine(), state);
     let peers = CapturedPeers::of(state);
-    out.revise(&[&METADATA_LOOP], |episode, _| {
-        let Some((client, server)) = episode.client().zip(episode.server()) else {
-            return true;
-        };
-        if peers.is_at_one_broker(client.host, server) {
-            episode.add_circumstance(Circumstance::PartialView);
-        }
-        !faults.hold_up(client, episode.failure.last.at.time, state)
+    out.drop_if(&[&METADATA_LOOP], |episode, _| {
+        let parties = episode.client().zip(episode.server());
+        parties.is_some_and(|(client, _)| faults.hold_up(client, episode.failure.last.at.time, state))
+    });
+    out.qualify(&[&METADATA_LOOP], Circumstance::PartialView, |episode, _| {
+        let parties = episode.client().zip(episode.server());
+        parties.is_some_and(|(client, server)| peers.is_at_one_broker(client.host, server))
     });
 }
 

@@ -79,16 +79,16 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         }
     }
     // For these clients, `starts_at_latest` would only repeat `waits_at_end`, with the count of a single partition.
-    out.revise(&[&STARTS_AT_LATEST], |episode, _| {
+    out.drop_if(&[&STARTS_AT_LATEST], |episode, _| {
         episode
             .component
             .client()
-            .is_none_or(|client| !waiting.contains(&client))
+            .is_some_and(|client| waiting.contains(&client))
     });
 
-    out.revise(&[&READ_AGAIN, &LAST_RECORD_READ_AGAIN], |episode, _| {
+    out.clear_causes(&[&READ_AGAIN, &LAST_RECORD_READ_AGAIN], |episode, _| {
         let Component::GroupPartition(group, target) = episode.component else {
-            return true;
+            return false;
         };
         // If the state of the group may have been evicted, its commits are unknown, so the cause is dropped.
         let was_evicted = state.evicted.groups.contains_key(&group);
@@ -100,10 +100,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
                     group.commits_one_short(target)
                 }
             });
-        if !holds {
-            episode.causes.clear();
-        }
-        true
+        !holds
     });
 }
 

@@ -148,7 +148,6 @@ fn refetched((reader, target): ReaderKey, rewind: Rewind, response: PduRef) -> F
     Failure::new(&RECORDS_REFETCHED, response)
         .saying(text, remedy)
         .looping(Repeat::new(Some(response.time)).explained(is_explained))
-        .fading()
 }
 
 /// With `read_committed`, the client library discards the records of aborted transactions (KIP-98).

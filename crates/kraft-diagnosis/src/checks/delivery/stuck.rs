@@ -333,9 +333,9 @@ impl Progress<'_> {
                 say!("A consumer starts at {place} again", place = place()),
             )
             .saying(text, STUCK_REMEDY)
-            .looping(Repeat::at_same_offset())
+            .stuck_in(Repeat::at_same_offset())
             .of_client(client);
-        Some((starts.offset, failure.lasting(Persistence::Final)))
+        Some((starts.offset, failure))
     }
 
     /// The cause if only the last record seems to wait.
@@ -496,8 +496,7 @@ fn refetch_loop(
         .shown_by(occurrences.first, reason.clone())
         .shown_by(occurrences.last, reason)
         .saying(text, remedy)
-        .looping(Repeat::at_same_offset())
-        .lasting(Persistence::Final);
+        .stuck_in(Repeat::at_same_offset());
     Some((
         offset,
         failure.given_if(occurrences.duration() < MAX_NORMAL_WAIT, Circumstance::Inconclusive),

@@ -6,12 +6,12 @@ use foldhash::HashMap;
 use kraft_protocol::util::{Name, PduRef, TimeDelta};
 use kraft_state::facts::{MessageContent, TopicPartition};
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, STALE};
-use kraft_state::{ConsumedPartition, ReaderId, RepeatedOffset, State};
+use kraft_state::{ConsumedPartition, Occurrences, ReaderId, RepeatedOffset, State};
 
 use crate::checks::context::Context;
 use crate::{
-    Circumstance, Component, Detail, Episode, Failure, FailureSink, Finalizer, Persistence, Recorder, any_of, measured,
-    rules, say,
+    Circumstance, Component, Detail, Episode, Failure, FailureKind, FailureSink, Finalizer, Persistence, Recorder,
+    any_of, measured, rules, say,
 };
 
 rules! {
@@ -72,29 +72,30 @@ pub(super) fn on_fetch_response(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Compares a long transaction that has ended with all others. Returns false if they show that its length is usual for
-/// this partition.
-fn compare_with_others(ended: &mut Episode, state: &State) -> bool {
-    let Component::Reader(ReaderId::Consumer(client), target) = ended.component else {
-        return true;
+/// The partition in which a transaction has blocked a consumer.
+fn partition_of<'a>(blocked: &Episode, state: &'a State) -> Option<&'a ConsumedPartition> {
+    let Component::Reader(ReaderId::Consumer(client), target) = blocked.component else {
+        return None;
     };
-    let Some(consumed) = state.partitions.consumed.get(&(client, target)) else {
-        return true;
-    };
-    let seen = ended.failure.seen();
-    let lengths = &consumed.transaction_lengths;
-    // The next one is still open, and may take as long.
+    state.partitions.consumed.get(&(client, target))
+}
+
+/// Whether the transaction after one that has `ended` is still open, and would make that length usual.
+fn may_become_usual(ended: Occurrences, consumed: &ConsumedPartition) -> bool {
     let open = consumed.open_transaction.as_ref();
-    let is_next_open = open.is_some_and(|open| open.occurrences.first.time - seen.last.time < STALE);
-    if is_next_open && lengths.would_be_usual(seen.duration()) {
-        ended.add_circumstance(Circumstance::MayBeIntended);
-    }
-    !lengths.is_usual(seen.duration())
+    let is_next_open = open.is_some_and(|open| open.occurrences.first.time - ended.last.time < STALE);
+    is_next_open && consumed.transaction_lengths.would_be_usual(ended.duration())
 }
 
 /// Adds the consumers that have seen a transaction open for unusually long.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
-    out.revise(&[&TRANSACTION_OPEN], |ended, _| compare_with_others(ended, state));
+    out.drop_if(&[&TRANSACTION_OPEN], |ended, _| {
+        let length = ended.failure.seen().duration();
+        partition_of(ended, state).is_some_and(|consumed| consumed.transaction_lengths.is_usual(length))
+    });
+    out.qualify(&[&TRANSACTION_OPEN], Circumstance::MayBeIntended, |ended, _| {
+        partition_of(ended, state).is_some_and(|consumed| may_become_usual(ended.failure.seen(), consumed))
+    });
 
     let owners = LazyCell::new(|| transaction_owners(state));
     for ((client, target), consumed) in state.partitions.consumed.iter() {
@@ -125,13 +126,14 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
             target,
             offset = measured(open.offset)
         );
-        let mut failure = with_stable_offset(Failure::repeated(&TRANSACTION_OPEN, open.occurrences), target, open)
+        // The responses in a fetch session leave the partition out while nothing changes.
+        let until = open.occurrences.first.time + length;
+        let failure = with_stable_offset(Failure::repeated(&TRANSACTION_OPEN, open.occurrences), target, open)
             .saying(text, remedy)
+            .of_kind(FailureKind::Wait { until })
             .lasting(Persistence::Final)
             .given_if(is_writing || !is_blocked, Circumstance::MakesProgress)
             .given_if(length < MAX_NORMAL_WAIT, Circumstance::Inconclusive);
-        // The responses in a fetch session leave the partition out while nothing changes.
-        failure.known_end = open.occurrences.first.time + length;
         out.failure(component, failure);
     }
 }

@@ -114,24 +114,24 @@ fn judge_unused_addresses(state: &State, successes: &ClientSuccesses, out: &mut 
         ));
     }
 
-    out.revise(&[&NEVER_CONNECTS], |episode, _| {
+    let keeps_asking = |episode: &Episode| !episode.causes.is_empty();
+    out.drop_if(&[&NEVER_CONNECTS], |episode, _| {
         let Some(client) = episode.component.client() else {
-            return false;
+            return true;
         };
         if Origin::all_of(client, state)
             .iter()
             .any(|origin| failing.contains(origin))
         {
-            return false;
-        }
-        let keeps_asking = !episode.causes.is_empty();
-        if !keeps_asking {
-            episode.add_circumstance(Circumstance::FewAttempts);
+            return true;
         }
         // An advertised localhost is correct if Docker forwards a published port from there.
         let is_forwarded = successes.has_begun_work(client)
             || working_paths.contains(&(client.host, episode.failure.attributes.server));
-        keeps_asking || (!is_forwarded && wants_broker(client, &episode.failure, state))
+        !keeps_asking(episode) && (is_forwarded || !wants_broker(client, &episode.failure, state))
+    });
+    out.qualify(&[&NEVER_CONNECTS], Circumstance::FewAttempts, |episode, _| {
+        !keeps_asking(episode)
     });
     out.resolve(&[&NEVER_CONNECTS], |episode, _| {
         episode

@@ -133,7 +133,6 @@ fn reconnect(context: &EventContext, connection: &Connection, is_by_client: bool
         .saying(text, remedy)
         .looping(repeat)
         .separate_for(is_by_client)
-        .fading()
 }
 
 /// The size in bytes of the response that is arriving, or has just arrived, when the client closes a connection.

@@ -18,8 +18,8 @@ use crate::checks::context::EventContext;
 use crate::checks::request::sasl::SASL_FAILED;
 use crate::checks::words::the_client;
 use crate::{
-    Argument, Circumstance, Component, ConnectionOutcome, Detail, Engine, Episode, Extent, Failure, FailureSink,
-    Finalizer, Finding, JoinStep, LIKELY, Persistence, Recorder, api_name, rules, say,
+    Argument, Circumstance, Circumstances, Component, ConnectionOutcome, Detail, Engine, Episode, Extent, Failure,
+    FailureSink, Finalizer, Finding, JoinStep, LIKELY, Persistence, Recorder, api_name, rules, say,
 };
 
 rules! {
@@ -210,21 +210,23 @@ fn is_for_kafka(context: &EventContext) -> bool {
 
 /// Makes an episode final if all attempts of its client have failed. With acks=0, no attempt is known to succeed.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
-    out.revise(&[&DISCONNECTED], |episode, engine| {
+    out.weigh(&[&DISCONNECTED], |episode, engine| {
         let is_one_way = episode.component.client().is_some_and(|client| {
             state
                 .connections_of(client)
                 .any(|connection| connection.usage.is_one_way)
         });
         let is_transient = episode.is_open() && episode.failure.persistence() != Persistence::Final;
-        if is_transient && !is_one_way && !may_follow_from_stop(episode, state) && !engine.has_worked(episode.component)
-        {
-            episode.add_circumstance(Circumstance::NeverWorked);
-            if episode.failure.attempts < REPEATED {
-                episode.add_circumstance(Circumstance::FewAttempts);
-            }
-        }
-        true
+        let has_never_worked = is_transient
+            && !is_one_way
+            && !may_follow_from_stop(episode, state)
+            && !engine.has_worked(episode.component);
+        Circumstances::NONE
+            .and_if(has_never_worked, Circumstance::NeverWorked)
+            .and_if(
+                has_never_worked && episode.failure.attempts < REPEATED,
+                Circumstance::FewAttempts,
+            )
     });
 }
 

@@ -11,7 +11,8 @@ use kraft_state::{NodeId, State};
 use super::step::{NO_FIRST_RESPONSE, is_at_client_hello};
 use super::unanswered::{BROKER_HANGS, CONTROLLER_UNRESPONSIVE, NO_RESPONSE};
 use crate::{
-    Component, Engine, Episode, Extent, FailureSink, Finalizer, Observed, Period, Sentence, measured, node_id, say,
+    Component, Engine, Episode, Extent, FailureSink, Finalizer, Observed, Period, Sentence, Words, measured, node_id,
+    say,
 };
 
 const SEE_LOG: &str = "See its log. A thread dump shows where the requests hang";
@@ -69,12 +70,10 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
             }
         }
     }
-    out.revise(&[&NO_RESPONSE, &NO_FIRST_RESPONSE], |episode, _| {
-        let common = words_of_episodes.get(&episode.number);
-        if let (Some((text, _)), Some(common)) = (episode.failure.words.as_deref_mut(), common) {
-            *text = common.clone();
-        }
-        true
+    out.restate(&[&NO_RESPONSE, &NO_FIRST_RESPONSE], |episode, _| {
+        episode
+            .failure
+            .words_with(words_of_episodes.get(&episode.number)?.clone())
     });
 }
 
@@ -138,7 +137,7 @@ fn hung_requests(engine: &Engine, state: &State) -> Vec<HungRequests> {
         if *episode.failure.symptom != NO_RESPONSE && !is_bare_hello {
             continue;
         }
-        let (Some(server), Some((_, remedy))) = (episode.server(), episode.failure.words.as_deref()) else {
+        let (Some(server), Some(Words { remedy, .. })) = (episode.server(), episode.failure.words.as_deref()) else {
             continue;
         };
         all.push(HungRequests {

@@ -79,8 +79,8 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
             .server
             .is_some_and(|server| state.endpoints.servers.get(server).went_down_after(lost_at))
     };
-    out.revise(&[&IDLE_CONNECTION_LOST], |episode, _| {
-        !has_exited(episode.failure.attributes, episode.failure.first.at)
+    out.drop_if(&[&IDLE_CONNECTION_LOST], |episode, _| {
+        has_exited(episode.failure.attributes, episode.failure.first.at)
     });
     out.withdraw(&IDLE_CONNECTION_DROPPED, |cause| {
         has_exited(cause.origin.attributes, cause.occurrences.first)

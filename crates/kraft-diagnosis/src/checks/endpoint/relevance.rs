@@ -17,7 +17,10 @@ use super::unanswered::{BROKER_HANGS, ENCRYPTED_UNANSWERED};
 use super::unidentified::is_assumed;
 use crate::checks::context::is_like_node;
 use crate::checks::giving_up::ClientSuccesses;
-use crate::{Circumstance, Component, ConnectionOutcome, Episode, Failure, FailureSink, Finalizer, Persistence, Rule};
+use crate::{
+    Circumstance, Circumstances, Component, ConnectionOutcome, Episode, Failure, FailureSink, Finalizer, Persistence,
+    Rule,
+};
 
 /// The symptoms that are recorded for any server that may be Kafka's.
 static OF_ANY_SERVER: [&Rule; 11] = [
@@ -39,12 +42,17 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Final
     drop_one_way(state, out);
     end_shared_outages(out);
 
-    out.revise(&OF_ANY_SERVER, |episode, _| match episode.component {
+    // A past episode needs no circumstances, but a server that is known as Kafka.
+    let relevance = |episode: &Episode| match episode.component {
         Component::Endpoint { client_host, server } if episode.is_open() => {
             judge_open(episode, client_host, server, successes.is_served(client_host), state)
         }
-        Component::Endpoint { client_host, server } => is_kafka(client_host, server, state),
-        _ => true,
+        Component::Endpoint { client_host, server } if !is_kafka(client_host, server, state) => None,
+        _ => Some(Circumstances::NONE),
+    };
+    out.drop_if(&OF_ANY_SERVER, |episode, _| relevance(episode).is_none());
+    out.weigh(&OF_ANY_SERVER, |episode, _| {
+        relevance(episode).unwrap_or(Circumstances::NONE)
     });
 
     // Once the backlog of a server that hangs is full, its host ignores SYNs. That is still the same outage.
@@ -86,19 +94,19 @@ fn judge_abandoned_handshakes(state: &State, out: &mut Finalizer) {
         client.is_some_and(|client| client.is_served)
     };
     // Some clients take a new connection for the retry, and others exit at just that moment.
-    out.revise(&[&API_VERSIONS_ABANDONED], |episode, _| {
-        (episode.is_open() && !is_served(episode)) || episode.longest_span() >= MIN_SUSTAINED_TIME
+    out.drop_if(&[&API_VERSIONS_ABANDONED], |episode, _| {
+        (!episode.is_open() || is_served(episode)) && episode.longest_span() < MIN_SUSTAINED_TIME
     });
-    out.revise(&[&API_VERSIONS_ABANDONED, &SASL_ABANDONED], |episode, _| {
+    out.weigh(&[&API_VERSIONS_ABANDONED, &SASL_ABANDONED], |episode, _| {
         // Java authenticates without its client id, and is then served under another key.
         let has_id = episode.client().is_some_and(|client| client.id.is_some());
-        if episode.is_open() && has_id && !is_served(episode) && episode.failure.attempts > 1 {
-            episode.add_circumstance(Circumstance::NeverWorked);
-            if episode.failure.attempts < REPEATED {
-                episode.add_circumstance(Circumstance::FewAttempts);
-            }
-        }
-        true
+        let has_never_worked = episode.is_open() && has_id && !is_served(episode) && episode.failure.attempts > 1;
+        Circumstances::NONE
+            .and_if(has_never_worked, Circumstance::NeverWorked)
+            .and_if(
+                has_never_worked && episode.failure.attempts < REPEATED,
+                Circumstance::FewAttempts,
+            )
     });
 }
 
@@ -159,26 +167,37 @@ fn drop_one_way(state: &State, out: &mut Finalizer) {
         // Hosts without any message are taken to be captured like the others.
         is_in(&two_way) || (!is_in(&one_way) && !two_way.is_empty())
     };
-    out.revise(&OF_ANY_SERVER, |episode, _| is_credible(episode));
-    out.revise(
+    out.drop_if(&OF_ANY_SERVER, |episode, _| !is_credible(episode));
+    out.drop_if(
         &[&UNKNOWN_HOST, &ENCRYPTED_UNANSWERED, &BROKER_HANGS, &REQUEST_LOST],
-        |episode, _| is_credible(episode),
+        |episode, _| !is_credible(episode),
     );
 }
 
-/// Judges an episode that has not ended by what ties its server to Kafka. Returns whether to keep it.
-fn judge_open(episode: &mut Episode, client_host: Name, server: Endpoint, is_host_served: bool, state: &State) -> bool {
+/// Judges an episode that has not ended by what ties its server to Kafka. Returns its circumstances, or `None` to drop it.
+fn judge_open(
+    episode: &Episode,
+    client_host: Name,
+    server: Endpoint,
+    is_host_served: bool,
+    state: &State,
+) -> Option<Circumstances> {
     let servers = &state.endpoints.servers;
     // Clients try all addresses of a host name in turn.
     if servers.works_over_ipv4(server, episode.failure.last.at.time, &state.names) {
-        return false;
+        return None;
     }
     let counts = episode.failure.grace() < TimeDelta::MAX;
     // A failed handshake only lacks a cause if its host has completed another one.
     let may_have_exited = *episode.failure.symptom == HANDSHAKE_FAILED && episode.causes.is_empty();
     let is_served = is_host_served || may_have_exited;
-    if counts && weigh_by_host(episode, client_host, server, is_served, state) {
-        return true;
+    let mut circumstances = Circumstances::NONE;
+    if counts {
+        let is_about_kafka;
+        (circumstances, is_about_kafka) = weigh_by_host(episode, client_host, server, is_served, state);
+        if is_about_kafka {
+            return Some(circumstances);
+        }
     }
 
     let hosts = state.path_facts(client_host, server);
@@ -189,12 +208,10 @@ fn judge_open(episode: &mut Episode, client_host: Name, server: Endpoint, is_hos
     let may_be_behind_proxy = are_all_unanswered && state.capture.ports.is_server_port(server.port);
     let is_refused = episode.failure.outcome == Some(ConnectionOutcome::Refused);
     if counts && (may_be_behind_proxy || is_assumed(client_host, server, is_refused, state)) {
-        episode.add_circumstance(Circumstance::PortAssumed);
-        return true;
+        return Some(circumstances.and(Circumstance::PortAssumed));
     }
     // The episode does not count, but its cause is still worth a note.
-    episode.add_circumstance(Circumstance::NotKafka);
-    !episode.causes.is_empty()
+    (!episode.causes.is_empty()).then_some(circumstances.and(Circumstance::NotKafka))
 }
 
 /// Whether one failure is enough if its host then gives up. It must be at a Kafka address, and not at a guessed port.
@@ -239,41 +256,39 @@ fn has_kafka_client(episode: &Failure, server: Endpoint, state: &State) -> bool 
         || (is_configured && has_begun_tls)
 }
 
-/// Adapts an episode that has not ended to what else its host has reached. Returns whether it is about Kafka at all.
+/// The circumstances of an open episode, given what else its host has reached, and whether it is about Kafka at all.
 fn weigh_by_host(
-    episode: &mut Episode,
+    episode: &Episode,
     client_host: Name,
     server: Endpoint,
     is_host_served: bool,
     state: &State,
-) -> bool {
+) -> (Circumstances, bool) {
     let is_handshake = [&HANDSHAKE_FAILED, &FOREIGN_RESPONSE].contains(&episode.failure.symptom);
     let has_kafka_client = has_kafka_client(&episode.failure, server, state);
     let is_node = is_node_at_controller(&episode.failure, client_host, server, state);
+    let is_about_kafka = has_kafka_client || is_node || is_kafka(client_host, server, state);
+    let none = Circumstances::NONE;
     if is_host_served {
         // A list of bootstrap servers may have spare addresses.
-        if !has_kafka_client && !is_node && !is_known_as_kafka(client_host, server, state) {
-            episode.add_circumstance(Circumstance::WorksElsewhere);
-        }
-        return has_kafka_client || is_node || is_kafka(client_host, server, state);
+        let may_be_spare = !has_kafka_client && !is_node && !is_known_as_kafka(client_host, server, state);
+        return (none.and_if(may_be_spare, Circumstance::WorksElsewhere), is_about_kafka);
     }
 
     // All attempts of this host have failed, which is worth a warning however short the capture is.
-    if is_handshake {
-        episode.add_circumstance(Circumstance::NeverWorked);
-    } else if has_kafka_client
-        && episode.failure.attempts < REPEATED
-        && episode.failure.persistence() == Persistence::Transient
-    {
-        episode.add_circumstance(Circumstance::NeverWorked);
-        episode.add_circumstance(Circumstance::FewAttempts);
-    } else if is_node && !state.path_facts(client_host, server).has_responses {
-        episode.add_circumstance(Circumstance::NoController);
-    }
-    has_kafka_client
-        || is_node
-        || is_kafka(client_host, server, state)
-        || has_broker_port(server, episode.failure.symptom)
+    let is_brief = episode.failure.attempts < REPEATED && episode.failure.persistence() == Persistence::Transient;
+    let circumstances = if is_handshake {
+        none.and(Circumstance::NeverWorked)
+    } else if has_kafka_client && is_brief {
+        none.and(Circumstance::NeverWorked).and(Circumstance::FewAttempts)
+    } else {
+        let is_alone = is_node && !state.path_facts(client_host, server).has_responses;
+        none.and_if(is_alone, Circumstance::NoController)
+    };
+    (
+        circumstances,
+        is_about_kafka || has_broker_port(server, episode.failure.symptom),
+    )
 }
 
 /// Whether failed connections look like those of a node that tries to reach a controller.

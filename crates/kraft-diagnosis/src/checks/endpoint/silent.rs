@@ -30,20 +30,16 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for connection in state.connections().filter(|connection| !connection.is_closed()) {
         check(connection, state.latest_frame(), state, out);
     }
-    out.revise(&[&CLIENT_SILENT], |episode, _| {
-        // The capture of a broker lacks the connections on which its clients work with other brokers.
-        let server = episode
-            .failure
-            .attributes
-            .server
-            .map(|server| state.endpoints.servers.get(server));
-        if server.is_some_and(|server| server.is_broker) {
-            episode.add_circumstance(Circumstance::PartialView);
-        }
+    out.drop_if(&[&CLIENT_SILENT], |episode, _| {
         episode
             .component
             .client()
-            .is_some_and(|client| has_done_nothing(client, state))
+            .is_none_or(|client| !has_done_nothing(client, state))
+    });
+    // The capture of a broker lacks the connections on which its clients work with other brokers.
+    out.qualify(&[&CLIENT_SILENT], Circumstance::PartialView, |episode, _| {
+        let server = episode.failure.attributes.server;
+        server.is_some_and(|server| state.endpoints.servers.get(server).is_broker)
     });
 }
 

@@ -137,19 +137,17 @@ pub(super) struct FailedStep {
 /// Rewords the episodes whose connections have failed in different ways. The count covers all
 /// outcomes, so a text that names only one would be wrong.
 pub(super) fn at_end(out: &mut Finalizer) {
-    out.revise(&[&CANNOT_CONNECT], |episode, _| {
-        if let (Component::Endpoint { client_host, server }, true) = (episode.component, episode.has_mixed_failures) {
+    out.restate(&[&CANNOT_CONNECT], |episode, _| match episode.component {
+        Component::Endpoint { client_host, server } if episode.has_mixed_failures => {
             let text = say!(
                 "{host} failed to connect to {server} ({often}): it got an error (RST or ICMP) or no response",
                 host = Argument::Party(client_host),
                 server,
                 often = Extent::HowOften
             );
-            if let Some((words, _)) = episode.failure.words.as_deref_mut() {
-                *words = text;
-            }
+            episode.failure.words_with(text)
         }
-        true
+        _ => None,
     });
 }
 

@@ -22,8 +22,8 @@ use super::step::{Ending, FailedStep, Step, UNKNOWN_HOST};
 use super::tls::cause_of;
 use crate::checks::context::{EventContext, NetworkEvent};
 use crate::{
-    Circumstance, Component, Detail, Episode, Failure, FailureSink, Finalizer, Finding, Persistence, Sentence, rules,
-    say,
+    Circumstance, Component, Detail, Episode, Failure, FailureSink, Finalizer, Finding, Persistence, Sentence, Words,
+    rules, say,
 };
 
 rules! {
@@ -232,7 +232,7 @@ fn record(observation: &Observation, state: &State, out: &mut Finalizer) {
             let mut failure =
                 FailedStep::of_lookups(lookups, &state.names).failures(client_host, server, lookups.messages);
             failure.symptom = &NAME_UNRESOLVED;
-            if let Some((_, remedy)) = failure.words.as_deref_mut()
+            if let Some(Words { remedy, .. }) = failure.words.as_deref_mut()
                 && is_like_broker(&lookups.name)
                 && lookups.kind != DnsKind::Query
             {

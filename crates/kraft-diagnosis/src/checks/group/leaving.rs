@@ -234,12 +234,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         ],
         is_settled,
     );
-    out.revise(&[&MEMBER_TIMED_OUT], |episode, _| {
-        if !is_settled(episode, state) {
-            episode.reopen();
-        }
-        true
-    });
+    out.reopen_if(&[&MEMBER_TIMED_OUT], |episode| !is_settled(episode, state));
 }
 
 /// Whether the consumer of an episode is now a stable member of its group.

@@ -92,8 +92,7 @@ pub(super) fn on_leave(context: &Context, name: Name, member: &GroupMember, out:
     let failure = Failure::new(&MEMBER_CHURN, context.facts.pdu_ref())
         .saying(text, remedy)
         .looping(Repeat::new(progress_at).aged(age, "the join").explained(is_scaled_down))
-        .of_client(member.client)
-        .fading();
+        .of_client(member.client);
     out.failure(component, failure);
 }
 
@@ -249,12 +248,11 @@ fn rebalance_storm(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
     let progress_at = if advances { Some(series.all.last.time) } else { None };
     let failure = Failure::repeated(&REBALANCE_STORM, series.all)
         .saying(text, remedy)
-        .looping(Repeat::new(progress_at))
+        .stuck_in(Repeat::new(progress_at))
         .of_client(client);
     let time_of_first_joins = series.all.duration() - occurrences.duration();
     Some(
         failure
-            .lasting(Persistence::Final)
             .normal_for(MAX_NORMAL_WAIT + time_of_first_joins)
             .given_if(may_be_deployed, Circumstance::MakesProgress),
     )

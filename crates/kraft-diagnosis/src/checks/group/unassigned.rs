@@ -34,16 +34,14 @@ const MAX_CHECKED: usize = 200;
 /// Adds the groups that leave records waiting.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     // A consumer that has exited early was no batch job if the next one keeps running.
-    out.revise(&[&GROUP_ABANDONED], |episode, _| {
-        if let Some(group) = episode.component.group().and_then(|name| state.groups.all.get(&name))
-            && group
+    out.refute(&[&GROUP_ABANDONED], Circumstance::MayBeIntended, |episode| {
+        let group = episode.component.group().and_then(|name| state.groups.all.get(&name));
+        group.is_some_and(|group| {
+            group
                 .members
                 .recent()
                 .any(|(_, member)| !has_lived_at_most(member, WINDOW))
-        {
-            episode.refute(Circumstance::MayBeIntended);
-        }
-        true
+        })
     });
 
     let written = WrittenPartitions::new(state.partitions.produced.iter());

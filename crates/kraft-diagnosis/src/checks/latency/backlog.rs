@@ -56,12 +56,10 @@ pub(super) fn on_growth(client: ClientKey, target: TopicPartition, state: &State
 /// Adds the consumers that fall behind, and notes those that are slow while records wait.
 pub(super) fn at_end(totals: &Measurements, state: &State, out: &mut Finalizer) {
     // Of the lags that still grow, only the largest one of each consumer is reported.
-    out.revise(&[&BACKLOG_GROWING], |episode, _| {
+    out.drop_if(&[&BACKLOG_GROWING], |episode, _| {
         let attributes = episode.failure.attributes.with(episode.component);
-        let (Some(client), Some(target), true) = (attributes.client, attributes.target, episode.is_open()) else {
-            return true;
-        };
-        Backlog::find(client, target, state).is_none()
+        let reader = attributes.client.zip(attributes.target);
+        episode.is_open() && reader.is_some_and(|(client, target)| Backlog::find(client, target, state).is_some())
     });
     let backlogs = growing(state);
     let hot = if backlogs.is_empty() {

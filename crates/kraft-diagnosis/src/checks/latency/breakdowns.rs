@@ -11,7 +11,8 @@ use kraft_state::{
 
 use crate::checks::words::{SEE_BROKER, the_client};
 use crate::{
-    Argument, Circumstance, Component, Detail, Failure, Finding, Location, Persistence, measured, rules, say, seconds,
+    Argument, Circumstance, Component, Detail, Failure, FailureKind, Finding, Location, Persistence, measured, rules,
+    say, seconds,
 };
 
 rules! {
@@ -63,7 +64,7 @@ impl Bottleneck {
             .of(server.map_or(Detail::Whole, Detail::Server))
             .separate_for(self.activity)
             .lasting(Persistence::Final)
-            .fading()
+            .of_kind(FailureKind::Passing)
             .given_if(self.may_be_intended, Circumstance::MayBeIntended)
     }
 }

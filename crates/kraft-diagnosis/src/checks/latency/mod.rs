@@ -65,7 +65,7 @@ fn assess(measured: &Measurements, state: &State) -> Vec<Assessment> {
             // Any client seems to wait for each record if its broker is slow enough.
             !with_slow_broker.contains(client)
         } else {
-            known.insert((*client, failure.detail, failure.variant))
+            known.insert((*client, failure.detail, failure.key.variant))
         };
         if !counts {
             *held_up = None;
@@ -114,7 +114,7 @@ fn record_periods(state: &State, out: &mut Finalizer) -> HashSet<(ClientKey, &'s
                 continue;
             }
             // The text has the numbers of this period, so it must not be merged with others.
-            failure.variant = failure.variant.and(found.seen.first.pdu);
+            failure.key.variant = failure.key.variant.and(found.seen.first.pdu);
             told.extend(
                 found
                     .finding

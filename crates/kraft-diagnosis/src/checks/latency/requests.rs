@@ -9,7 +9,9 @@ use super::link::{FULL_WINDOW, RETRANSMISSIONS, TRANSFER};
 use crate::checks::context::Context;
 use crate::checks::wait::{Wait, is_timed};
 use crate::checks::words::SEE_BREAKDOWN;
-use crate::{Argument, Component, Detail, Failure, FailureSink, Recorder, Sentence, api_name, measured, rules, say};
+use crate::{
+    Argument, Component, Detail, Failure, FailureKind, FailureSink, Recorder, Sentence, api_name, measured, rules, say,
+};
 
 rules! {
     /// Fires when a response takes seconds beyond any long poll that its request allows, or a client gets a sustained
@@ -47,7 +49,9 @@ pub(in crate::checks) fn on_message(context: &Context, out: &mut Recorder) {
     let is_slow = wait.own >= LATE_RESPONSE || run.is_some();
     // A request that has queued behind a late one may still be the slowest of all.
     let is_new_peak = open.is_some_and(|open| {
-        latency > open.failure.peak && pause < TimeDelta::ZERO && (is_slow || open.has_client(context.facts.client))
+        Some(latency) > open.failure.peak()
+            && pause < TimeDelta::ZERO
+            && (is_slow || open.has_client(context.facts.client))
     });
     if !is_new_peak && !is_slow {
         return;
@@ -122,9 +126,8 @@ fn slow_response(context: &Context, wait: &Wait, run: Option<&SlowRequests>) -> 
         .saying(text, remedy)
         .since(start)
         .of_client(facts.client)
-        .fading();
+        .of_kind(FailureKind::Slow { peak: latency });
     failure.attributes.api = Some(facts.kind.key);
-    failure.peak = latency;
     failure
 }
 

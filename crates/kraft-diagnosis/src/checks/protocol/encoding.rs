@@ -11,7 +11,7 @@ use super::context::CheckedPdu;
 use crate::PeerReaction::Disconnects;
 use crate::checks::giving_up::ClientSuccesses;
 use crate::checks::words::{a_client, counted, the_client};
-use crate::{Circumstance, Finalizer, Finding, Rule, Sentence, measured, rules, say};
+use crate::{Circumstance, Circumstances, Finalizer, Finding, Rule, Sentence, measured, rules, say};
 
 rules! {
     /// Fires when a request's header or body cannot be decoded for its API and version, on a connection that is
@@ -186,12 +186,11 @@ pub fn check_server_token(response: &CheckedPdu, length: u32) -> Option<Finding>
 
 /// Judges a token that is not empty by what its client has done afterwards.
 pub(super) fn at_end(successes: &ClientSuccesses, out: &mut Finalizer) {
-    out.revise(&[&TOKEN_NOT_EMPTY], |episode, _| {
+    out.weigh(&[&TOKEN_NOT_EMPTY], |episode, _| {
         if episode.client().is_some_and(|client| successes.has_begun_work(client)) {
-            episode.add_circumstance(Circumstance::MakesProgress);
-        } else if episode.failure.attempts < REPEATED {
-            episode.add_circumstance(Circumstance::FewAttempts);
+            Circumstances::NONE.and(Circumstance::MakesProgress)
+        } else {
+            Circumstances::NONE.and_if(episode.failure.attempts < REPEATED, Circumstance::FewAttempts)
         }
-        true
     });
 }

@@ -105,16 +105,15 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Final
         &COMMITS_STOPPED,
         &CONSUMER_RESTART_LOOP,
     ];
-    out.revise(&stalls, |stall, _| {
-        let Some(violation) = stall.component.target().and_then(|target| invalid.get(&target)) else {
-            return true;
-        };
+    out.add_causes(&stalls, |stall, _| {
         // A violation never ends, but a reader that has gone on after it is stuck for another reason.
-        if violation.failure.first.pdu <= stall.failure.last.pdu
-            && stall.failure.first.at.time - violation.failure.last.at.time <= RESPONSE_TIMEOUT
-        {
-            stall.causes.extend(&violation.causes);
-        }
-        true
+        let explains = |violation: &&Arc<Episode>| {
+            violation.failure.first.pdu <= stall.failure.last.pdu
+                && stall.failure.first.at.time - violation.failure.last.at.time <= RESPONSE_TIMEOUT
+        };
+        let violation = stall.component.target().and_then(|target| invalid.get(&target));
+        violation
+            .filter(explains)
+            .map_or_default(|violation| violation.causes.to_vec())
     });
 }

@@ -53,16 +53,13 @@ pub(super) fn at_end(out: &mut Finalizer) {
     }
 
     let symptoms = [&REQUESTS_REJECTED, &JOIN_REJECTED, &REBALANCE_STUCK, &REBALANCE_STORM];
-    out.revise(&symptoms, |episode, _| {
+    out.add_causes(&symptoms, |episode, _| {
         let of_group = failed_group(episode).and_then(|group| violations.get(&group));
-        for violation in of_group.into_iter().flatten() {
-            let follows = violation.failure.first.at.frame <= episode.failure.last.at.frame
-                && episode.failure.first.at.time - violation.failure.last.at.time <= WINDOW;
-            if follows {
-                episode.causes.extend(&violation.causes);
-            }
-        }
-        true
+        let earlier = of_group.into_iter().flatten().filter(|violation| {
+            violation.failure.first.at.frame <= episode.failure.last.at.frame
+                && episode.failure.first.at.time - violation.failure.last.at.time <= WINDOW
+        });
+        earlier.flat_map(|violation| &violation.causes).copied().collect()
     });
 }
 

@@ -246,7 +246,6 @@ fn election(facts: &Facts, before: Leader) -> Failure {
     Failure::new(&ELECTION_LOOP, facts.pdu_ref())
         .saying(text, remedy)
         .looping(Repeat::new(progress_at))
-        .fading()
 }
 
 /// Reports a new leader whose log ends before the known high watermark. Raft guarantees that a leader has all committed

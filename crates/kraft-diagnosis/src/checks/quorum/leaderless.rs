@@ -18,7 +18,7 @@ use crate::checks::storage::restore_or_format;
 use crate::checks::words::listed;
 use crate::{
     Argument, Certainty, Component, ConnectionOutcome, Engine, Episode, Extent, Failure, FailureSink, Finalizer,
-    Finding, JoinStep, LIKELY, Persistence, Recorder, Rule, Sentence, rules, say,
+    Finding, JoinStep, LIKELY, Persistence, Recorder, Rule, Sentence, Words, rules, say,
 };
 
 rules! {
@@ -66,23 +66,18 @@ pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
 /// Ends the episodes of the quorums that have a leader again, although no node has fetched from it yet.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     // If a leader was elected in between, the reasons from before no longer hold.
-    out.revise(&[&QUORUM_WITHOUT_LEADER], |episode, engine| {
-        let period = quorum_state_of(episode, state).and_then(|(_, quorum)| quorum.leaderless());
-        if let (Some(period), true) = (period, episode.is_open()) {
-            if let (Some((text, _)), true) = (
-                episode.failure.words.as_deref_mut(),
-                period.began > episode.failure.first.at.time,
-            ) {
-                *text = say!("The quorum had no stable leader {long}", long = Extent::HowLong);
-            }
-            episode.causes.retain(|id| {
-                engine
-                    .log
-                    .get(*id)
-                    .is_some_and(|cause| cause.occurrences.last.time >= period.began)
-            });
-        }
-        true
+    let leaderless_since = |episode: &Episode| {
+        let period = quorum_state_of(episode, state).and_then(|(_, quorum)| quorum.leaderless())?;
+        episode.is_open().then_some(period.began)
+    };
+    out.restate(&[&QUORUM_WITHOUT_LEADER], |episode, _| {
+        leaderless_since(episode).filter(|since| *since > episode.failure.first.at.time)?;
+        episode
+            .failure
+            .words_with(say!("The quorum had no stable leader {long}", long = Extent::HowLong))
+    });
+    out.drop_causes(&[&QUORUM_WITHOUT_LEADER], |episode, cause| {
+        leaderless_since(episode).is_some_and(|since| cause.is_none_or(|cause| cause.occurrences.last.time < since))
     });
     out.resolve(&[&QUORUM_WITHOUT_LEADER], |episode, state| {
         quorum_state_of(episode, state).is_some_and(|(_, quorum)| quorum.leaderless().is_none())
@@ -97,10 +92,8 @@ pub(super) fn blame_unreachable_controllers(of_node: &'static Rule, state: &Stat
     let remedy = "A majority of the voters must be running. Start those that are down, or correct their addresses in \
         controller.quorum.voters or controller.quorum.bootstrap.servers on the nodes that cannot reach them. Do not \
         remove a voter from that list";
-    out.revise(&[&QUORUM_WITHOUT_LEADER, of_node], |episode, engine| {
-        let Some(cluster) = episode.failure.attributes.cluster else {
-            return true;
-        };
+    let blamed_for = |episode: &Episode, engine: &Engine| {
+        let cluster = episode.failure.attributes.cluster?;
         let is_of_node = episode.failure.symptom == of_node;
         let is_told = is_of_node
             && engine
@@ -109,18 +102,23 @@ pub(super) fn blame_unreachable_controllers(of_node: &'static Rule, state: &Stat
         let lacks_leader = episode.is_open() && episode.failure.step == Some(JoinStep::FindingLeader);
         let mut causes = episode.causes.iter().filter_map(|id| engine.log.get(*id));
         let is_unexplained = causes.all(|cause| cause.finding.certainty() == Certainty::Symptom);
-        if let (Some(servers), true) = (unreachable.get(&cluster), lacks_leader && is_unexplained && !is_told) {
-            let named: Vec<_> = servers.iter().map(|server| describe_unreachable(*server)).collect();
-            let text = say!(
-                "{servers} cannot be reached, and the quorum had no leader {long}",
-                servers = listed(&named),
-                long = Extent::HowLong
-            );
-            episode.failure.words = Some(Box::new((text, remedy)));
-            episode.causes.clear();
+        if lacks_leader && is_unexplained && !is_told {
+            unreachable.get(&cluster)
+        } else {
+            None
         }
-        true
+    };
+    let symptoms = [&QUORUM_WITHOUT_LEADER, of_node];
+    out.restate(&symptoms, |episode, engine| {
+        let named = Vec::from_iter(blamed_for(episode, engine)?.iter().copied().map(describe_unreachable));
+        let text = say!(
+            "{servers} cannot be reached, and the quorum had no leader {long}",
+            servers = listed(&named),
+            long = Extent::HowLong
+        );
+        Some(Words { text, remedy })
     });
+    out.clear_causes(&symptoms, |episode, engine| blamed_for(episode, engine).is_some());
 }
 
 fn describe_unreachable(server: Endpoint) -> Sentence {

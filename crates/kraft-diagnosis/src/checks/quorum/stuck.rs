@@ -101,21 +101,14 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         }
     }
 
-    out.revise(&[&NODE_STUCK], |episode, engine| {
-        // A node that has fallen silent may follow a leader outside the capture, unless it has exited.
-        episode.failure.attempts = 1;
-        if episode.is_open() && has_exited_without_log(episode, state) {
-            episode.add_circumstance(Circumstance::NeverWorked);
-        }
-
-        // The text of the episode says more than its expert item.
-        episode.causes.retain(|id| {
-            engine
-                .log
-                .get(*id)
-                .is_some_and(|cause| *cause.finding.rule != NODE_STUCK)
-        });
-        true
+    // A node that has fallen silent may follow a leader outside the capture, unless it has exited.
+    out.count_once(&[&NODE_STUCK]);
+    out.qualify(&[&NODE_STUCK], Circumstance::NeverWorked, |episode, _| {
+        episode.is_open() && has_exited_without_log(episode, state)
+    });
+    // The text of the episode says more than its expert item.
+    out.drop_causes(&[&NODE_STUCK], |_, cause| {
+        cause.is_none_or(|cause| *cause.finding.rule == NODE_STUCK)
     });
 }
 

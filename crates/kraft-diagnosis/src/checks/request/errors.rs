@@ -21,8 +21,9 @@ use super::{access, coordinator, irreversible, misdirected, records, sasl, topic
 use crate::checks::context::{Context, is_node};
 use crate::checks::giving_up::ClientSuccesses;
 use crate::{
-    Circumstance, Component, ConnectionOutcome, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding,
-    Location, OpenEpisode, PeerReaction, Persistence, Recorder, any_of, hash_of, rules,
+    Circumstance, Circumstances, Component, ConnectionOutcome, Detail, Engine, Episode, Failure, FailureKind,
+    FailureSink, Finalizer, Finding, Location, OpenEpisode, PeerReaction, Persistence, Recorder, any_of, hash_of,
+    rules,
 };
 
 rules! {
@@ -258,7 +259,7 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
 
     let mut failure = error_failure(&REQUESTS_RETRIED, context, error.code, target)
         .of(detail)
-        .fading();
+        .of_kind(FailureKind::Passing);
 
     if REDIRECTS.contains(&error.code) && !misdirected::has_shared_address(context) {
         failure = failure.given(Circumstance::Redirected).separate_for("redirect");
@@ -379,56 +380,51 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Final
         out,
     );
     let missing_topics = topics::missing_at_end(out.engine());
-    out.revise(&[&REQUESTS_RETRIED], |episode, _| {
-        let (Some(client), Some(code)) = (episode.component.client(), episode.failure.attributes.error) else {
-            return true;
-        };
-        let missing = episode
-            .failure
-            .attributes
-            .target
-            .and_then(|target| missing_topics.get(&target.topic));
-        if let (UNKNOWN_TOPIC, Some(cause), true) = (code, missing, episode.is_open()) {
-            episode.add_cause(*cause);
+    out.add_causes(&[&REQUESTS_RETRIED], |episode, _| {
+        let attributes = episode.failure.attributes;
+        match attributes.target.and_then(|target| missing_topics.get(&target.topic)) {
+            Some(&cause) if attributes.error == Some(UNKNOWN_TOPIC) && episode.is_open() => vec![cause],
+            _ => Vec::new(),
         }
-        if episode.failure.grace() == TimeDelta::ZERO {
-            // A consumer may go on asking for a topic that was retired, while it reads its other ones.
-            let was_consumed = episode
-                .failure
-                .attributes
-                .target
-                .is_some_and(|target| state.partitions.consumed_topics.get(&target.topic).is_some());
-            if code == UNKNOWN_TOPIC
-                && was_consumed
-                && episode.is_open()
-                && is_consuming(client, episode.failure.first, state)
-            {
-                episode.add_circumstance(Circumstance::MakesProgress);
-            }
-            if CREATION_ERRORS.contains(&code) && episode.failure.seen().duration() < MIN_OUTAGE_TIME {
-                episode.add_circumstance(Circumstance::TopicCreation);
-            }
-        }
-        if has_group_moved_since(episode, state) {
-            episode.add_circumstance(Circumstance::Redirected);
-        }
-        if episode.is_open() && successes.has_given_up(episode) {
-            episode.add_circumstance(Circumstance::GaveUp);
-        }
-        true
     });
+    out.weigh(&[&REQUESTS_RETRIED], |episode, _| {
+        circumstances_of_retries(episode, state)
+    });
+    out.qualify(&[&REQUESTS_RETRIED], Circumstance::GaveUp, |episode, _| {
+        episode.is_open() && successes.has_given_up(episode)
+    });
+}
+
+/// The facts that make retriable errors less serious.
+fn circumstances_of_retries(episode: &Episode, state: &State) -> Circumstances {
+    let failure = &episode.failure;
+    let (Some(client), Some(code)) = (episode.component.client(), failure.attributes.error) else {
+        return Circumstances::NONE;
+    };
+    let circumstances = Circumstances::NONE.and_if(has_group_moved_since(episode, state), Circumstance::Redirected);
+    if failure.grace() > TimeDelta::ZERO {
+        return circumstances;
+    }
+    // A consumer may go on asking for a topic that was retired, while it reads its other ones.
+    let is_consumed = |target: TopicPartition| state.partitions.consumed_topics.get(&target.topic).is_some();
+    let is_retired = code == UNKNOWN_TOPIC && failure.attributes.target.is_some_and(is_consumed);
+    let makes_progress = is_retired && episode.is_open() && is_consuming(client, failure.first, state);
+    let is_creation = CREATION_ERRORS.contains(&code) && failure.seen().duration() < MIN_OUTAGE_TIME;
+    circumstances
+        .and_if(makes_progress, Circumstance::MakesProgress)
+        .and_if(is_creation, Circumstance::TopicCreation)
 }
 
 /// Drops the past episodes whose errors are all reported as `irreversible_error`, so that they do not also appear as
 /// resolved. This must run after the checks that use their causes.
 pub(in crate::checks) fn drop_resolved_damage(out: &mut Finalizer) {
-    out.revise(&[&REQUESTS_REJECTED, &REQUESTS_RETRIED], |episode, engine| {
-        let Some(damage) = engine.current(episode.component, &irreversible::IRREVERSIBLE_ERROR) else {
-            return true;
-        };
-        episode.is_open()
-            || episode.failure.attributes.error != damage.failure.attributes.error
-            || !episode.is_part_of(damage)
+    out.drop_if(&[&REQUESTS_REJECTED, &REQUESTS_RETRIED], |episode, engine| {
+        let damage = engine.current(episode.component, &irreversible::IRREVERSIBLE_ERROR);
+        damage.is_some_and(|damage| {
+            !episode.is_open()
+                && episode.failure.attributes.error == damage.failure.attributes.error
+                && episode.is_part_of(damage)
+        })
     });
 }
 

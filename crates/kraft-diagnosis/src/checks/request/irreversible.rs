@@ -66,13 +66,13 @@ pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recor
 /// Drops the offsets that were out of range in a topic whose new id has only been seen afterwards, and says why the others
 /// were out of range.
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
-    out.revise(&[&IRREVERSIBLE_ERROR, &OFFSET_OUT_OF_RANGE], |episode, _| {
+    out.drop_if(&[&IRREVERSIBLE_ERROR, &OFFSET_OUT_OF_RANGE], |episode, _| {
         let failure = &episode.failure;
         let is_out_of_range = failure.attributes.error == Some(OUT_OF_RANGE) && !episode.has_mixed_failures;
         let error_at = failure.first.at.time;
         let lifetimes = &state.partitions.lifetimes;
         let has_new_id = |target: TopicPartition| lifetimes.has_new_id(target.topic, error_at - EPISODE_GAP, error_at);
-        !(is_out_of_range && failure.attributes.target.is_some_and(has_new_id))
+        is_out_of_range && failure.attributes.target.is_some_and(has_new_id)
     });
 
     let findings = out.engine().log.findings.values();

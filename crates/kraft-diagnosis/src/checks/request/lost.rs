@@ -18,8 +18,8 @@ use super::irreversible::FENCED;
 use crate::checks::remainders::{MAX_ADDED, TopicRemainder};
 use crate::checks::words::topic;
 use crate::{
-    Argument, Certainty, Component, Detail, Failure, FailureSink, Finalizer, Finding, LoggedFinding, Observed,
-    Persistence, Rule, RuleRole, Sentence, say,
+    Argument, Certainty, Component, Detail, Failure, FailureKind, FailureSink, Finalizer, Finding, LoggedFinding,
+    Observed, Persistence, Rule, RuleRole, Sentence, say,
 };
 
 /// The records of one producer for one topic that were rejected with one error.
@@ -126,7 +126,8 @@ impl<'a> Loss<'a> {
         let failure_of = |responses: &Occurrences<PduRef>| {
             let mut failure = self.failure(*responses, text.clone());
             if self.is_final() {
-                failure.earlier_cause = best.map(|cause| cause.id);
+                let earlier_cause = best.map(|cause| cause.id);
+                failure.kind = FailureKind::Remainder { earlier_cause };
             }
             failure
         };

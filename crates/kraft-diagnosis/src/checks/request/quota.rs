@@ -7,7 +7,8 @@ use kraft_state::thresholds::SAME_EVENT;
 
 use crate::checks::context::Context;
 use crate::{
-    Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Recorder, any_of, api_name, rules, say,
+    Argument, Circumstance, Component, Detail, Extent, Failure, FailureKind, FailureSink, Recorder, any_of, api_name,
+    rules, say,
 };
 
 rules! {
@@ -70,13 +71,16 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     );
     let remedy = "Check its quotas (kafka-configs.sh)";
 
-    let mut failure = Failure::new(&THROTTLED, facts.pdu_ref())
+    let failure = Failure::new(&THROTTLED, facts.pdu_ref())
         .saying(text, remedy)
         .given(Circumstance::MayBeIntended);
     // A client that is throttled for long gets few responses, so each of them counts.
     if pause >= SAME_EVENT {
-        failure.known_end = facts.now + pause;
-        out.past_failure(context.requests(), failure.setback()).because(cause);
+        let kind = FailureKind::Throttle {
+            until: facts.now + pause,
+        };
+        out.past_failure(context.requests(), failure.of_kind(kind))
+            .because(cause);
     } else {
         out.failure(context.requests(), failure).because(cause);
     }

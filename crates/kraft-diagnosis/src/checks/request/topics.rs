@@ -90,15 +90,14 @@ pub(super) fn explain_errors(symptom: &Rule, out: &mut Finalizer) {
     if missing.is_empty() {
         return;
     }
-    out.revise(&[symptom], |episode, engine| {
+    out.add_causes(&[symptom], |episode, engine| {
         let attributes = episode.failure.attributes;
-        let cause = attributes.target.and_then(|target| missing.get(&target.topic));
-        if let (Some(UNKNOWN_TOPIC), Some(&cause)) = (attributes.error, cause) {
-            for concurrent in engine.causes_during(&[cause], episode.extent()) {
-                episode.add_cause(concurrent);
+        match attributes.target.and_then(|target| missing.get(&target.topic)) {
+            Some(&cause) if attributes.error == Some(UNKNOWN_TOPIC) => {
+                engine.causes_during(&[cause], episode.extent()).to_vec()
             }
+            _ => Vec::new(),
         }
-        true
     });
 }
 

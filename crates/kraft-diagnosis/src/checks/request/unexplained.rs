@@ -17,8 +17,8 @@ use crate::checks::context::{Context, is_node};
 use crate::checks::routine_errors::ROUTINE_ERRORS;
 use crate::checks::words::{error_message, said, sender, sender_with_user};
 use crate::{
-    Argument, Component, Extent, Failure, Finalizer, Finding, Observed, OpenEpisode, Rule, Sentence, api_name, node_id,
-    rules, say,
+    Argument, Component, Extent, Failure, Finalizer, Finding, Observed, OpenEpisode, Rule, Sentence, Words, api_name,
+    node_id, rules, say,
 };
 
 rules! {
@@ -57,38 +57,32 @@ pub(super) fn error_failure(
 
 /// Gives the episodes of these symptoms the words for their latest error.
 pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Finalizer) {
-    out.revise(symptoms, |episode, _| {
-        if let (Component::Client(client, Some(api)), Some(code)) =
-            (episode.component, episode.failure.attributes.error)
-        {
-            let error = Argument::Error(code);
-            let (error, last) = if episode.has_mixed_failures {
-                (
-                    say!("different errors").into(),
-                    Some(say!(", most recently {error}", error)),
-                )
-            } else {
-                (error, None)
-            };
-            let text = say!(
-                "{who} got {error} in the {api} response{about} ({often}){last}",
-                who = sender(client, state),
-                error,
-                last,
-                api = api_name(api),
-                about = episode
-                    .failure
-                    .attributes
-                    .target
-                    .map(|target| say!(" for {target}", target)),
-                often = Extent::HowOften
-            );
-            episode.failure.words = Some(Box::new((
-                text,
-                advice(api, code, episode.failure.attributes.target, state),
-            )));
-        }
-        true
+    out.restate(symptoms, |episode, _| {
+        let Component::Client(client, Some(api)) = episode.component else {
+            return None;
+        };
+        let attributes = episode.failure.attributes;
+        let code = attributes.error?;
+        let error = Argument::Error(code);
+        let (error, last) = if episode.has_mixed_failures {
+            (
+                say!("different errors").into(),
+                Some(say!(", most recently {error}", error)),
+            )
+        } else {
+            (error, None)
+        };
+        let text = say!(
+            "{who} got {error} in the {api} response{about} ({often}){last}",
+            who = sender(client, state),
+            error,
+            last,
+            api = api_name(api),
+            about = attributes.target.map(|target| say!(" for {target}", target)),
+            often = Extent::HowOften
+        );
+        let remedy = advice(api, code, attributes.target, state);
+        Some(Words { text, remedy })
     });
 }
 

@@ -18,7 +18,7 @@ use crate::checks::delivery::transactions::TRANSACTION_OPEN;
 use crate::checks::group::idle::MEMBER_IDLE;
 use crate::checks::words::consumer;
 use crate::vocabulary::rule::Blame;
-use crate::{Argument, Component, Episode, Extent, FailureSink, Finalizer, Rule, Sentence, say};
+use crate::{Argument, Component, Episode, Extent, FailureSink, Finalizer, Rule, Sentence, Words, say};
 
 /// The symptoms that blame a consumer.
 static STALLS: [&Rule; 6] = [
@@ -41,30 +41,21 @@ pub(in crate::checks) fn at_end(state: &State, out: &mut Finalizer) {
             faults.entry(client.host).or_default().push(fault.clone());
         }
     }
-    out.revise(&STALLS, |stall, _| {
+    out.reclassify(&STALLS, &CONSUMER_BLOCKED, |stall| {
         // A cause of its own is better evidence than a fault at the same time.
         if !stall.causes.is_empty() {
-            return true;
+            return None;
         }
-        let Some(client) = stall.client() else {
-            return true;
-        };
-        let mut of_host = faults.get(&client.host).into_iter().flatten();
-        if let Some(meanwhile) = of_host.find_map(|fault| describe_fault(fault, stall, client, state)) {
-            let text = say!(
-                "{who} was stalled for {seconds} s, around the time when {meanwhile}",
-                who = consumer(client),
-                seconds = Extent::Seconds,
-                meanwhile
-            );
-            stall.failure.symptom = &CONSUMER_BLOCKED;
-            stall.failure.words = Some(Box::new((
-                text,
-                "Resolve that first, and check that the consumer catches up",
-            )));
-            stall.failure.citations.clear();
-        }
-        true
+        let client = stall.client()?;
+        let mut of_host = faults.get(&client.host)?.iter();
+        let text = say!(
+            "{who} was stalled for {seconds} s, around the time when {meanwhile}",
+            who = consumer(client),
+            seconds = Extent::Seconds,
+            meanwhile = of_host.find_map(|fault| describe_fault(fault, stall, client, state))?
+        );
+        let remedy = "Resolve that first, and check that the consumer catches up";
+        Some(Words { text, remedy })
     });
 }
 
