@@ -10,13 +10,23 @@ use super::files::without_tests;
 use super::imports::{Import, ModulePath, imports_of_crate, imports_of_files};
 
 /// The crates with several layers, and those layers from the lowest. All other modules of a crate are at the place of `*`.
-const LAYERS: [(&str, &[&str]); 3] = [
+const LAYERS: [(&str, &[&str]); 5] = [
     ("kraft-protocol", &["util", "bytes", "views", "schema", "decode", "*"]),
     (
         "kraft-state",
         &["thresholds", "facts", "model", "state", "query", "update"],
     ),
     ("kraft-diagnosis", &["*", "vocabulary", "engine", "judge", "checks"]),
+    (
+        "kraft-report",
+        &[
+            "data", "words", "select", "sections", "tables", "collect", "build", "summary", "text", "html",
+        ],
+    ),
+    (
+        "kraft-capture",
+        &["file", "network", "stream", "pasted", "encode", "extract", "api"],
+    ),
 ];
 
 #[test]

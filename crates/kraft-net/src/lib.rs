@@ -1,4 +1,4 @@
-//! The transport layer: TCP streams, PDU framing, the recognition of Kafka, the matching of responses to requests, and what
+//! The transport layer: TCP streams and their order, PDU framing, the recognition of Kafka, the matching of responses to requests, and what
 //! TLS records and DNS reveal about a connection.
 //!
 //! This crate only observes. `kraft-state` keeps its trackers for each connection, and `kraft-diagnosis` judges what they see.
@@ -14,6 +14,7 @@ mod gaps;
 mod half_stream;
 mod icmp;
 mod icmp_error;
+mod other_protocols;
 mod payload;
 mod pdus;
 pub mod ports;
@@ -21,6 +22,7 @@ pub mod proxy;
 mod recent;
 mod recognize;
 mod relay;
+mod reorder;
 mod route;
 mod sequence;
 mod snapshots;
@@ -35,12 +37,13 @@ pub use clock::{CaptureClock, MAX_DISORDER};
 pub use correlation::{CorrelationIdPrefix, Exchange, InFlightRequests, api_waits_for_group};
 pub use dns::{DnsKind, DnsMessage, RecentDnsMessages, without_search_domains};
 pub use framing::{
-    ExpectedPdus, ForeignProtocol, Framer, MAX_API_KEY, MAX_SIZE, PduLength, PduProgress, SIZE_PREFIX_LENGTH, Segment,
-    SnapLength, detect_foreign_protocol, is_request_fragment, may_start_request, pdu_length, starts_with_http_request,
+    ExpectedPdus, Framer, MAX_API_KEY, MAX_SIZE, PduLength, PduProgress, SIZE_PREFIX_LENGTH, Segment, SnapLength,
+    is_request_fragment, may_start_request, pdu_length,
 };
 pub use gaps::{CaptureGaps, StreamGaps};
 pub use icmp::QuotedSegment;
 pub use icmp_error::IcmpError;
+pub use other_protocols::{ForeignProtocol, detect_foreign_protocol, starts_with_http_request};
 pub use payload::SentPayload;
 pub use pdus::{ForwardedHeader, NamedBroker, PduHeader, PduIndex, PduKind};
 pub use recognize::{
@@ -48,6 +51,7 @@ pub use recognize::{
     is_anonymous_request, is_kafka_connection, is_kerberos_token, request_likelihood,
 };
 pub use relay::{MessageHash, ProxyHost, RelayOutcome, RelayedRequests, WatchedRequest};
+pub use reorder::{OwnedChunk, ReorderBuffer, StreamChunk};
 pub use route::Route;
 pub use sequence::{MAX_RETRANSMISSION_DISTANCE, SeqRange, seq_distance};
 pub use snapshots::{ChunkBeginning, SnapshotChunk, SnapshotKey, SnapshotReassembler, bytes_to_complete_batch};

@@ -8,9 +8,9 @@ use std::net::{IpAddr, SocketAddr};
 use etherparse::TcpSlice;
 use kraft_protocol::util::{FrameRef, TimeDelta};
 
-use super::framing::{ForeignProtocol, detect_foreign_protocol};
 use super::gaps::StreamGaps;
 use super::icmp_error::IcmpError;
+use super::other_protocols::{ForeignProtocol, detect_foreign_protocol};
 use super::proxy;
 use super::recognize::Side;
 use super::sequence::SeqRange;

@@ -1,8 +1,9 @@
 //! Decides whether a segment waits, overtakes a hole, or shows that its connection is Kafka.
 
 use kraft_analysis::{Analysis, may_start_kafka};
-use kraft_capture::StreamChunk;
-use kraft_net::{MAX_SIZE, SIZE_PREFIX_LENGTH, TcpHeader, TcpStream, TrackedSegment, find_produce, seq_distance};
+use kraft_net::{
+    MAX_SIZE, SIZE_PREFIX_LENGTH, StreamChunk, TcpHeader, TcpStream, TrackedSegment, find_produce, seq_distance,
+};
 use kraft_state::Connection;
 
 use super::delivery::DeliveryWriter;

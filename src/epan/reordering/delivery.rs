@@ -2,8 +2,7 @@
 
 use std::collections::VecDeque;
 
-use kraft_capture::StreamChunk;
-use kraft_net::{MAX_SIZE, Segment, Side, StreamKey};
+use kraft_net::{MAX_SIZE, Segment, Side, StreamChunk, StreamKey};
 
 /// TCP does not begin to reassemble a PDU of which one segment has more bytes than this.
 const MAX_DELIVERY: usize = 1 << 20;

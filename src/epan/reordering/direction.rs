@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kraft_capture::{ReorderBuffer, StreamChunk};
-use kraft_net::{Framer, seq_distance};
+use kraft_net::{Framer, ReorderBuffer, StreamChunk, seq_distance};
 
 use super::delivery::{Delivery, DeliveryWriter};
 

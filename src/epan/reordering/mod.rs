@@ -16,8 +16,7 @@ use std::collections::VecDeque;
 
 use foldhash::HashMap;
 use kraft_analysis::Analysis;
-use kraft_capture::StreamChunk;
-use kraft_net::{Side, StreamKey, TcpHeader, TrackedSegment};
+use kraft_net::{Side, StreamChunk, StreamKey, TcpHeader, TrackedSegment};
 use kraft_protocol::util::ConnectionId;
 
 use self::arrival::Arrival;

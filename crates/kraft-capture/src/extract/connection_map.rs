@@ -15,8 +15,8 @@ use kraft_state::State;
 use kraft_state::facts::{ClientKey, metadata};
 
 use super::lookups::Lookups;
-use crate::dissect::FrameContent;
-use crate::redact::FlowId;
+use crate::stream::observer::FlowId;
+use crate::stream::observer::FrameContent;
 
 /// The maximum number of pairs of a client and a topic id. Beyond it, an extract may have more connections than it needs,
 /// or lack the name of a topic.

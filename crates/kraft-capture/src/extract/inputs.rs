@@ -6,8 +6,8 @@ use std::io::{self, Read, Seek, SeekFrom};
 
 use foldhash::quality::FixedState;
 
-use crate::merge::cannot_read;
-use crate::source::SourceFile;
+use crate::file::merge::cannot_read;
+use crate::file::source::SourceFile;
 
 /// The files of an extract, as they were at its start.
 pub(crate) struct PinnedInputs {

@@ -10,7 +10,7 @@ use kraft_report::Narrowing;
 use kraft_state::State;
 
 use super::coordinators::CoordinatorSurvey;
-use crate::dissect::PduObserver;
+use crate::stream::observer::PduObserver;
 
 /// Lets the names stay that the user has selected.
 pub(super) fn keep_selected(names: &Narrowing, pseudonyms: &mut Pseudonyms) {

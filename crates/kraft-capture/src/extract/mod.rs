@@ -2,7 +2,7 @@
 //! topics.
 //!
 //! The first pass makes the report, notes the connection of each frame and the clients on each connection, and collects the
-//! [clean bytes](super::redact). The last pass writes the frames. For a problem, passes in between try which connections it needs.
+//! [clean bytes](self::redact). The last pass writes the frames. For a problem, passes in between try which connections it needs.
 //! Unless payloads are kept, a search for the [names that stay](kept_names) reads the captures before all these passes.
 
 mod comparison;
@@ -12,6 +12,7 @@ mod inputs;
 mod kept_names;
 mod lookups;
 mod planner;
+mod redact;
 mod replay;
 mod selection;
 mod tee;
@@ -29,16 +30,16 @@ use self::comparison::Comparison;
 pub(crate) use self::inputs::PinnedInputs;
 pub(crate) use self::kept_names::NameCollector;
 pub(crate) use self::planner::ExtractPlanner;
+use self::redact::{FrameCleaner, Redactor};
 pub(crate) use self::replay::require_unbroken;
 use self::replay::{FrameSelection, Replay};
 pub use self::selection::ExtractTarget;
 pub(crate) use self::tee::tee;
 use self::widening::FrameSelector;
 use self::writer::PacketWriter;
-use super::dissect::PduSink;
-use super::packet::Packet;
-use super::pipeline::{Pipeline, ProgressHandler};
-use super::redact::{FrameCleaner, Redactor};
+use crate::file::packet::Packet;
+use crate::stream::pipeline::{Pipeline, ProgressHandler};
+use crate::stream::sink::PduSink;
 
 const ANONYMOUS_COMMENT: &str = "This is an extract by kraftshark. Its records and credentials are overwritten, and its names \
                                  and addresses are made up. Lengths and times are real.";

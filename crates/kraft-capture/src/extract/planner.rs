@@ -12,12 +12,13 @@ use kraft_report::{TappedPdu, UnfilteredTap};
 
 use super::connection_map::ConnectionMap;
 use super::kept_names;
+use super::redact::Redactor;
 use super::replay::{FrameSelection, fingerprint};
 use super::selection::ExtractTarget;
-use crate::dissect::{FrameContent, PduObserver};
-use crate::packet::Packet;
-use crate::redact::Redactor;
-use crate::tls::SecretsId;
+use crate::file::packet::Packet;
+use crate::stream::observer::ByteListener;
+use crate::stream::observer::{FrameContent, PduObserver};
+use crate::stream::tls::SecretsId;
 
 /// The observer of the first pass.
 #[derive(Default)]
@@ -66,8 +67,8 @@ impl PduObserver for ExtractPlanner {
         || RecordsWanted::MetadataLog
     }
 
-    fn redactor(&mut self) -> Option<&mut Redactor> {
-        self.redactor.as_mut()
+    fn byte_listener(&mut self) -> Option<&mut dyn ByteListener> {
+        Some(self.redactor.as_mut()?)
     }
 
     fn on_packet(&mut self, packet: &Packet) {

@@ -11,12 +11,12 @@ use pcap_file::DataLink;
 
 use super::connection_map::{ConnectionMap, StreamSet};
 use super::inputs::{PinnedInputs, changed};
-use crate::merge::MergedCaptures;
-use crate::packet::Packet;
-use crate::pipeline::{ProgressHandler, describe_unopened_files};
-use crate::progress::ReaderProgress;
-use crate::redact::FlowId;
-use crate::source::sources_of;
+use crate::file::merge::MergedCaptures;
+use crate::file::packet::Packet;
+use crate::file::progress::ReaderProgress;
+use crate::file::source::sources_of;
+use crate::stream::observer::FlowId;
+use crate::stream::pipeline::{ProgressHandler, describe_unopened_files};
 
 /// The frames of an extract.
 #[derive(PartialEq)]

@@ -10,10 +10,10 @@ use super::comparison::Comparison;
 use super::planner::ExtractPlanner;
 use super::replay::{FrameSelection, Replay};
 use super::selection::{ExtractTarget, StreamSelection};
-use crate::dissect::PduSink;
-use crate::points::PointSet;
-use crate::processor::FrameProcessor;
-use crate::tls::secrets::TlsSecrets;
+use crate::file::points::PointSet;
+use crate::stream::processor::FrameProcessor;
+use crate::stream::sink::PduSink;
+use crate::stream::tls::secrets::TlsSecrets;
 
 /// What the first pass has found, and the means for further ones.
 pub(super) struct FrameSelector<'a, 'p> {

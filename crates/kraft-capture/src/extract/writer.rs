@@ -14,8 +14,8 @@ use pcap_file::pcapng::blocks::unknown::UnknownBlock;
 use pcap_file::pcapng::{PcapNgWriteError, PcapNgWriter};
 use pcap_file::{DataLink, Endianness};
 
-use crate::packet::Packet;
-use crate::pcapng::{DECRYPTION_SECRETS_BLOCK, TLS_KEY_LOG};
+use crate::file::packet::Packet;
+use crate::file::pcapng::{DECRYPTION_SECRETS_BLOCK, TLS_KEY_LOG};
 
 /// Writes pcapng, with an interface for each link type.
 pub(super) struct PacketWriter<W: Write> {

@@ -7,7 +7,7 @@ use plotters::prelude::*;
 use super::axis::TimeAxis;
 use super::limits::PageLimits;
 use super::section::PageSection;
-use crate::timeline::{GroupLag, Interval, Timeline};
+use crate::data::timeline::{GroupLag, Interval, Timeline};
 
 type DrawResult<T> = Result<T, DrawingAreaErrorKind<std::io::Error>>;
 

@@ -6,8 +6,8 @@ use maud::{Html, html};
 
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
-use crate::entry::EvidenceItem;
-use crate::file_frames::describe_frame;
+use crate::data::entry::EvidenceItem;
+use crate::data::file_frames::describe_frame;
 use crate::text::entry::Label;
 use crate::text::lines::TimeFormat;
 use crate::text::report::EntryList;

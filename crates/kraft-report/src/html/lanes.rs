@@ -11,9 +11,9 @@ use super::entries::anchor;
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
 use crate::Report;
+use crate::data::timeline::{Lane, LaneSegment, LaneState};
 use crate::text::lines::pluralize;
 use crate::text::report::EntryList;
-use crate::timeline::{Lane, LaneSegment, LaneState};
 
 /// The number of lanes of nodes and groups that are expanded at first.
 const EXPANDED_LANES: usize = 12;

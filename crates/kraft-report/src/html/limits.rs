@@ -3,9 +3,10 @@
 use kraft_protocol::util::text::truncate_utf8;
 use maud::{Html, html};
 
-use crate::entry::MAX_ENTRIES_SHOWN;
-use crate::text::lines::{pluralize, sanitize};
-use crate::timeline::MAX_LANES;
+use crate::data::entry::MAX_ENTRIES_SHOWN;
+use crate::data::timeline::MAX_LANES;
+use crate::text::lines::pluralize;
+use crate::words::texts::sanitize;
 
 /// The limits for one attempt to render a page. If the page gets too large, they are halved.
 #[derive(Clone, Copy, Debug)]

@@ -21,12 +21,13 @@ use maud::{DOCTYPE, Html, html};
 use self::axis::TimeAxis;
 use self::limits::{PageLimits, omitted_note};
 use self::section::{PageSection, links};
-use super::events::{EVENTS_TABLE, ShownEvent, split_by_importance};
-use super::headline::Headline;
-use super::overview::MAX_OVERVIEW_ROWS;
-use super::text::lines::{pluralize, with_full_stop};
-use super::text::report::MASKED;
-use super::{Report, Verdict};
+use crate::data::event::EVENTS_TABLE;
+use crate::summary::headline::Headline;
+use crate::summary::overview::MAX_OVERVIEW_ROWS;
+use crate::summary::ranked_events::{ShownEvent, split_by_importance};
+use crate::text::lines::{pluralize, with_full_stop};
+use crate::text::report::MASKED;
+use crate::{Report, Verdict};
 
 /// Keeps the browser from running or loading anything, even if a name should get past the templates. `data:` is for the
 /// empty icon, without which the browser would request one.

@@ -17,16 +17,16 @@ use kraft_state::{
 use super::counters::Period;
 use super::failures;
 use super::table::Table;
-use crate::cell::{Cell, Cells, ColumnType};
-use crate::columns::{data, duration, integer, named, problem, report_section, status, text, timestamp};
-use crate::filter;
-use crate::menu::Submenu;
-use crate::reported_rows::ReportedRow;
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
-use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::{CLUSTER, InOverview, TableSection};
-use crate::selection::TappedPdu;
+use crate::data::cell::{Cell, Cells, ColumnType};
+use crate::sections::columns::{data, duration, integer, named, problem, report_section, status, text, timestamp};
+use crate::sections::menu::Submenu;
+use crate::sections::reported_rows::ReportedRow;
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::sections::section::{CLUSTER, InOverview, TableSection};
+use crate::select::selection::TappedPdu;
+use crate::words::filter;
 
 // The key that is read back from a report.
 const BROKER: &str = "broker";

@@ -15,15 +15,17 @@ use kraft_state::{ClientRole, Connection, State, is_regular_api};
 
 use super::counters::Period;
 use super::table::Table;
-use crate::cell::{Cell, Cells, ColumnType, Keys, keys};
-use crate::columns::{data, duration, flag, integer, named, observed, problem, report_section, status, text, word};
-use crate::reported_rows::{ClientName, ReportedRow, Word};
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
-use crate::scope::Labels;
-use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::{CLIENT, InOverview, TableSection};
-use crate::selection::TappedPdu;
+use crate::data::cell::{Cell, Cells, ColumnType, Keys, keys};
+use crate::sections::columns::{
+    data, duration, flag, integer, named, observed, problem, report_section, status, text, word,
+};
+use crate::sections::reported_rows::{ClientName, ReportedRow, Word};
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::sections::section::{CLIENT, InOverview, TableSection};
+use crate::select::scope::Labels;
+use crate::select::selection::TappedPdu;
 
 /// The number of batches of each producer that are decompressed for its compression ratio.
 const SAMPLED_BATCHES: u32 = 64;

@@ -6,8 +6,8 @@ use kraft_protocol::util::{Name, TimeDelta, Timestamp};
 use kraft_state::State;
 use kraft_state::facts::{ClientKey, TopicTraffic};
 
-use crate::rows::CountedRows;
-use crate::selection::TappedPdu;
+use crate::sections::rows::CountedRows;
+use crate::select::selection::TappedPdu;
 
 /// The footnote of tables with record counts. Without it, the counts could be mistaken for all traffic of a topic, and
 /// some partitions would look unused.

@@ -14,15 +14,17 @@ use kraft_state::{NodeId, State};
 
 use super::counters::Period;
 use super::table::Table;
-use crate::cell::{Cell, Cells, ColumnType};
-use crate::columns::{client, client_address, data, integer, named, report_section, status, text, timestamp, word};
-use crate::forwarded::{EnvelopeHop, ForwardedErrors};
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
-use crate::scope::Labels;
-use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::{InOverview, TableSection};
-use crate::selection::TappedPdu;
+use crate::data::cell::{Cell, Cells, ColumnType};
+use crate::sections::columns::{
+    client, client_address, data, integer, named, report_section, status, text, timestamp, word,
+};
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::sections::section::{InOverview, TableSection};
+use crate::select::forwarded::{EnvelopeHop, ForwardedErrors};
+use crate::select::scope::Labels;
+use crate::select::selection::TappedPdu;
 
 // The keys that are read back from a report.
 const ERROR: &str = "error";

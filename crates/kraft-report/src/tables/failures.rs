@@ -12,12 +12,12 @@ use kraft_protocol::util::Endpoint;
 use kraft_state::State;
 
 use super::counters::Period;
-use crate::columns::{flag, integer, named, report_section, status, text, timestamp, word};
-use crate::menu::Submenu;
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
-use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::{InOverview, TableSection};
+use crate::sections::columns::{flag, integer, named, report_section, status, text, timestamp, word};
+use crate::sections::menu::Submenu;
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::sections::section::{InOverview, TableSection};
 
 /// A server, and how and why connections to it fail.
 #[derive(Clone, Debug)]

@@ -12,16 +12,16 @@ use kraft_state::{ConsumerGroup, GroupDescription, GroupState, State};
 use super::offsets::partitions_of;
 use super::rebalances::selected_rebalances;
 use super::table::Table;
-use crate::cell::{Cell, Cells, ColumnType, Keys, PLAIN_LIST, abbreviate, keys};
-use crate::columns::{cluster, data, flag, integer, named, problem, report_section, status, text, word};
-use crate::menu::Submenu;
-use crate::reported_rows::{ReportedRow, status_of};
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_filter};
-use crate::scope::Labels;
-use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::{CLUSTER, InOverview, TableSection};
-use crate::selection::TappedPdu;
+use crate::data::cell::{Cell, Cells, ColumnType, Keys, PLAIN_LIST, abbreviate, keys};
+use crate::sections::columns::{cluster, data, flag, integer, named, problem, report_section, status, text, word};
+use crate::sections::menu::Submenu;
+use crate::sections::reported_rows::{ReportedRow, status_of};
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer, write_filter};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::sections::section::{CLUSTER, InOverview, TableSection};
+use crate::select::scope::Labels;
+use crate::select::selection::TappedPdu;
 
 // The keys that are read back from a report.
 const GROUP: &str = "group";

@@ -12,14 +12,14 @@ use kraft_state::facts::ClientKey;
 use kraft_state::{BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTimes, RequestStats, State};
 
 use super::table::Table;
-use crate::cell::{Cell, ColumnType, Keys, abbreviate, keys};
-use crate::columns::{client, client_address, data, duration, integer, named, text, word};
-use crate::menu::Submenu;
-use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
-use crate::scope::Labels;
-use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::{InOverview, TableSection};
-use crate::selection::TappedPdu;
+use crate::data::cell::{Cell, ColumnType, Keys, abbreviate, keys};
+use crate::sections::columns::{client, client_address, data, duration, integer, named, text, word};
+use crate::sections::menu::Submenu;
+use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::sections::section::{InOverview, TableSection};
+use crate::select::scope::Labels;
+use crate::select::selection::TappedPdu;
 
 /// The length of the list of the slowest requests.
 const MAX_SLOWEST: usize = 10;

@@ -8,14 +8,14 @@ use kraft_state::facts::TopicPartition;
 use kraft_state::{DeliveryCounts, LedgerCounts, State};
 
 use super::table::Table;
-use crate::columns::{cluster, integer, named, report_section, status};
-use crate::menu::Submenu;
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, CountedRows, MAX_ROWS, Row, TableContext, to_integer};
-use crate::scope::Labels;
-use crate::section::Shown::{IfRoom, Main};
-use crate::section::{InOverview, TableSection};
-use crate::selection::TappedPdu;
+use crate::sections::columns::{cluster, integer, named, report_section, status};
+use crate::sections::menu::Submenu;
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, CountedRows, MAX_ROWS, Row, TableContext, to_integer};
+use crate::sections::section::Shown::{IfRoom, Main};
+use crate::sections::section::{InOverview, TableSection};
+use crate::select::scope::Labels;
+use crate::select::selection::TappedPdu;
 
 /// The records that were sent to a partition, or those that a group has got from it.
 struct LedgerRow {

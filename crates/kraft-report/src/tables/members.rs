@@ -5,16 +5,18 @@ use kraft_state::{GroupMember, State};
 
 use super::rebalances::{format_partitions, partitions_cell};
 use super::table::Table;
-use crate::cell::{Cell, Cells, ColumnType, PLAIN_LIST};
-use crate::columns::{client, client_address, cluster, data, duration, named, report_section, status, timestamp, word};
-use crate::menu::Submenu;
-use crate::reported_rows::{ClientName, ReportedRow, Word};
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, CountedRows, Row, TableContext};
-use crate::scope::Labels;
-use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::{CLUSTER, TableSection};
-use crate::selection::TappedPdu;
+use crate::data::cell::{Cell, Cells, ColumnType, PLAIN_LIST};
+use crate::sections::columns::{
+    client, client_address, cluster, data, duration, named, report_section, status, timestamp, word,
+};
+use crate::sections::menu::Submenu;
+use crate::sections::reported_rows::{ClientName, ReportedRow, Word};
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, CountedRows, Row, TableContext};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::sections::section::{CLUSTER, TableSection};
+use crate::select::scope::Labels;
+use crate::select::selection::TappedPdu;
 
 // The keys that are read back from a report.
 const GROUP: &str = "group";

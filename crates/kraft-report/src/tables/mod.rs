@@ -25,9 +25,9 @@ mod topics;
 use kraft_analysis::Analysis;
 use kraft_diagnosis::Diagnosis;
 
-use super::rows::TableContext;
-use super::section::TableSection;
-use super::selection::Selection;
+use crate::sections::rows::TableContext;
+use crate::sections::section::TableSection;
+use crate::select::selection::Selection;
 
 /// A constructor for each table, in the order of the overview.
 pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 15] = [
@@ -81,7 +81,7 @@ fn new<T: table::Table + Default + 'static>() -> Box<dyn table::Table> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::section::Shown;
+    use crate::sections::section::Shown;
 
     #[test]
     fn the_columns_of_a_section_do_not_contradict_each_other() {

@@ -7,14 +7,14 @@ use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{ConsumerGroup, CurrentOffsets, State};
 
 use super::table::Table;
-use crate::columns::{client_address, cluster, integer, named, report_section, status, text, timestamp};
-use crate::menu::Submenu;
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, CountedRows, MAX_ROWS, Row, TableContext, write_filter};
-use crate::scope::Labels;
-use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::TableSection;
-use crate::selection::TappedPdu;
+use crate::sections::columns::{client_address, cluster, integer, named, report_section, status, text, timestamp};
+use crate::sections::menu::Submenu;
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, CountedRows, MAX_ROWS, Row, TableContext, write_filter};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::sections::section::TableSection;
+use crate::select::scope::Labels;
+use crate::select::selection::TappedPdu;
 
 /// A group in a partition.
 pub(super) struct OffsetRow {

@@ -9,18 +9,18 @@ use kraft_state::{ProducerAccount, State};
 use super::clients::{write_acks, write_codecs};
 use super::counters::{Durations, PARTIAL_COUNTS, TopicCounters, TopicsByClient, sum_of};
 use super::table::Table;
-use crate::cell::{Cells, ColumnType};
-use crate::columns::{
+use crate::data::cell::{Cells, ColumnType};
+use crate::sections::columns::{
     client, client_address, cluster, data, duration, integer, named, observed, report_section, status, text, timestamp,
 };
-use crate::menu::Submenu;
-use crate::reported_rows::{ClientName, ReportedRow};
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, CountedRows, Row, TableContext, to_integer};
-use crate::scope::Labels;
-use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::{InOverview, TableSection};
-use crate::selection::TappedPdu;
+use crate::sections::menu::Submenu;
+use crate::sections::reported_rows::{ClientName, ReportedRow};
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::sections::section::{InOverview, TableSection};
+use crate::select::scope::Labels;
+use crate::select::selection::TappedPdu;
 
 // The key that is read back from a report.
 const SENT: &str = "sent";

@@ -13,15 +13,15 @@ use kraft_state::{Change, ChangeId, ElectionRound, QuorumNode, QuorumNodeId, Quo
 
 use super::failures;
 use super::table::Table;
-use crate::cell::Cells;
-use crate::columns::{integer, named, problem, report_section, status, text, timestamp, word};
-use crate::menu::Submenu;
-use crate::reported_rows::{ReportedRow, Word};
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
-use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::{CLUSTER, InOverview, TableSection};
-use crate::selection::TappedPdu;
+use crate::data::cell::Cells;
+use crate::sections::columns::{integer, named, problem, report_section, status, text, timestamp, word};
+use crate::sections::menu::Submenu;
+use crate::sections::reported_rows::{ReportedRow, Word};
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::sections::section::{CLUSTER, InOverview, TableSection};
+use crate::select::selection::TappedPdu;
 
 const CONTROLLER_ID_FIELD: &str = "kraft.controller_id";
 

@@ -9,14 +9,14 @@ use kraft_state::facts::group::GroupProtocol;
 use kraft_state::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, State, TriggerKind};
 
 use super::table::Table;
-use crate::cell::{Cell, ColumnType, Keys, keys};
-use crate::columns::{cluster, data, duration, integer, named, text, timestamp};
-use crate::menu::Submenu;
-use crate::rows::{Column, MAX_ROWS, Row, TableContext, write_filter};
-use crate::scope::Labels;
-use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::{InOverview, TableSection};
-use crate::selection::TappedPdu;
+use crate::data::cell::{Cell, ColumnType, Keys, keys};
+use crate::sections::columns::{cluster, data, duration, integer, named, text, timestamp};
+use crate::sections::menu::Submenu;
+use crate::sections::rows::{Column, MAX_ROWS, Row, TableContext, write_filter};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::sections::section::{InOverview, TableSection};
+use crate::select::scope::Labels;
+use crate::select::selection::TappedPdu;
 
 /// The length in bytes after which the text of an assignment leaves out the rest.
 const MAX_LENGTH: usize = 1_000;

@@ -8,14 +8,14 @@ use kraft_state::facts::TopicPartition;
 use kraft_state::{NodeId, ReaderAccount, ReaderId, State};
 
 use super::table::Table;
-use crate::columns::{integer, named, problem, report_section, status, text, timestamp};
-use crate::filter;
-use crate::menu::Submenu;
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, Row, TableContext, to_integer};
-use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::{InOverview, TableSection};
-use crate::selection::TappedPdu;
+use crate::sections::columns::{integer, named, problem, report_section, status, text, timestamp};
+use crate::sections::menu::Submenu;
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, Row, TableContext, to_integer};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::sections::section::{InOverview, TableSection};
+use crate::select::selection::TappedPdu;
+use crate::words::filter;
 
 /// How far a reader has got in a partition.
 #[derive(Clone, Copy, Debug)]

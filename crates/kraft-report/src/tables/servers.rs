@@ -9,13 +9,13 @@ use kraft_state::State;
 use super::counters::Durations;
 use super::failures;
 use super::table::Table;
-use crate::columns::{duration, integer, named, problem, report_section, status, text, timestamp};
-use crate::menu::Submenu;
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
-use crate::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::section::{InOverview, TableSection};
-use crate::selection::TappedPdu;
+use crate::sections::columns::{duration, integer, named, problem, report_section, status, text, timestamp};
+use crate::sections::menu::Submenu;
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main};
+use crate::sections::section::{InOverview, TableSection};
+use crate::select::selection::TappedPdu;
 
 /// The counters of one address.
 #[derive(Clone, Copy, Debug)]

@@ -2,9 +2,9 @@
 
 use kraft_state::State;
 
-use crate::rows::TableContext;
-use crate::section::TableSection;
-use crate::selection::TappedPdu;
+use crate::sections::rows::TableContext;
+use crate::sections::section::TableSection;
+use crate::select::selection::TappedPdu;
 
 /// A statistics table. It counts the messages that pass a filter, and shows the state at the end of the capture. A
 /// table neither decodes nor diagnoses anything, so two tables cannot contradict each other.

@@ -9,16 +9,16 @@ use kraft_state::thresholds::METADATA_AGE;
 
 use super::counters::{Durations, PARTIAL_COUNTS};
 use super::table::Table;
-use crate::cell::{Cell, Cells, ColumnType, PLAIN_LIST};
-use crate::columns::{
+use crate::data::cell::{Cell, Cells, ColumnType, PLAIN_LIST};
+use crate::sections::columns::{
     cluster, data, duration, integer, named, observed, problem, report_section, status, text, timestamp,
 };
-use crate::row_entries::RowOwner;
-use crate::rows::{Column, CountedRows, Row, TableContext, to_integer, write_filter};
-use crate::scope::Labels;
-use crate::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::section::{InOverview, TableSection};
-use crate::selection::TappedPdu;
+use crate::sections::row_entries::RowOwner;
+use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer, write_filter};
+use crate::sections::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
+use crate::sections::section::{InOverview, TableSection};
+use crate::select::scope::Labels;
+use crate::select::selection::TappedPdu;
 
 /// The maximum number of producers and consumers that all topics together list.
 const MAX_LISTED_CLIENTS: usize = limits::PARTITIONS;

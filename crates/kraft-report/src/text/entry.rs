@@ -8,10 +8,11 @@ use kraft_diagnosis::{Certainty, EntryState, error_name};
 use kraft_protocol::util::Timestamp;
 
 use super::lines::{FAINT, INDENT, Lines, NORMAL, Style, TimeFormat, with_full_stop};
-use crate::entry::{Entry, MAX_LISTED};
-use crate::file_frames::{FileFilter, describe_frame};
-use crate::preceding::PrecedingChange;
-use crate::updates::ProblemUpdate;
+use crate::build::entries::MAX_LISTED;
+use crate::build::updates::ProblemUpdate;
+use crate::data::entry::Entry;
+use crate::data::entry::PrecedingChange;
+use crate::data::file_frames::{FileFilter, describe_frame};
 
 /// The label of a line of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,11 +4,12 @@ use anstyle::AnsiColor::{Red, Yellow};
 use kraft_diagnosis::Status;
 use kraft_protocol::util::text::truncate_utf8;
 
-use super::lines::{FAINT, Lines, NORMAL, sanitize, width_of};
-use crate::cell::{Cell, Cells, ColumnType};
-use crate::excerpt::shown_cells;
-use crate::reported_rows::status_of;
-use crate::section::{ColumnInfo, Shown, TableSection};
+use super::lines::{FAINT, Lines, NORMAL, width_of};
+use crate::data::cell::{Cell, Cells, ColumnType};
+use crate::sections::excerpt::shown_cells;
+use crate::sections::reported_rows::status_of;
+use crate::sections::section::{ColumnInfo, Shown, TableSection};
+use crate::words::texts::sanitize;
 
 /// The width of tables in a pipe.
 pub(super) const TABLE_WIDTH: usize = 120;

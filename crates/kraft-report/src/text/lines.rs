@@ -4,9 +4,10 @@ use std::borrow::Cow;
 use std::io::{self, IsTerminal};
 
 use kraft_protocol::util::Timestamp;
-use kraft_protocol::util::text::write_text;
 use terminal_size::{Height, Width, terminal_size_of};
 use textwrap::{Options, WordSplitter};
+
+use crate::words::texts::sanitize;
 
 /// The indentation below a heading.
 pub(super) const INDENT: &str = "  ";
@@ -176,13 +177,6 @@ impl Lines {
         }
         Ok(())
     }
-}
-
-/// Escapes the characters that a terminal would interpret.
-pub fn sanitize(text: &str) -> String {
-    let mut sanitized = String::new();
-    write_text(text.as_bytes(), &mut sanitized);
-    sanitized
 }
 
 /// The number of columns that a text takes.

@@ -9,15 +9,17 @@ use kraft_state::Frontend;
 
 use super::layout::{TABLE_WIDTH, TextTable};
 use super::lines::{BOLD, FAINT, INDENT, Lines, NORMAL, Style, TextStyle, TimeFormat, pluralize, with_full_stop};
-use crate::cell::Cells;
-use crate::entry::{Entry, MAX_ENTRIES_SHOWN};
-use crate::events::{EVENTS_TABLE, Event, Importance, ShownEvent, split_by_importance};
-use crate::file_frames::describe_frame;
-use crate::headline::Headline;
-use crate::menu::{self, Submenu};
-use crate::overview::{MAX_OVERVIEW_ROWS, OverviewSection};
-use crate::participants::{Totals, WorkingCount};
-use crate::reported_rows::ReportedRow;
+use crate::data::cell::Cells;
+use crate::data::entry::{Entry, MAX_ENTRIES_SHOWN};
+use crate::data::event::{EVENTS_TABLE, Event, Importance};
+use crate::data::file_frames::describe_frame;
+use crate::sections::menu;
+use crate::sections::menu::Submenu;
+use crate::sections::reported_rows::ReportedRow;
+use crate::summary::headline::Headline;
+use crate::summary::overview::{MAX_OVERVIEW_ROWS, OverviewSection};
+use crate::summary::participants::{Totals, WorkingCount};
+use crate::summary::ranked_events::{ShownEvent, split_by_importance};
 use crate::tables::clients::ReportedClient;
 use crate::{NotReadReason, Report, Verdict};
 

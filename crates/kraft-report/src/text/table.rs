@@ -5,9 +5,9 @@ use std::io;
 use super::layout::{TABLE_WIDTH, TextTable};
 use super::lines::{BOLD, FAINT, Lines, NORMAL, Style};
 use super::report::add_not_read;
-use crate::events::EVENTS_TABLE;
-use crate::section::{TableSection, omitted_rows_text};
-use crate::table_names::selected_tables;
+use crate::data::event::EVENTS_TABLE;
+use crate::sections::section::{TableSection, omitted_rows_text};
+use crate::summary::table_names::selected_tables;
 use crate::tables::layouts;
 use crate::{NotReadReason, Report};
 
