@@ -227,7 +227,7 @@ unsafe extern "C" fn kraft_on_dns_message(packet: *const sys::kraft_packet, mess
         let message = unsafe { (*message).as_segment() };
 
         let sides = [route.sender, route.sender.other()];
-        let hosts = route.hosts.map(|hosts| sides.map(|side| hosts[side as usize]));
+        let hosts = route.hosts.map(|hosts| sides.map(|side| hosts[side]));
         plugin
             .analysis
             .on_dns_message(message.captured, hosts, packet.frame_ref());

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use etherparse::TcpSlice;
 use kraft_analysis::{Pass, Pdu};
-use kraft_net::{IpHeader, Route, Segment, SeqRange, Side, TcpHeader};
+use kraft_net::{BySide, IpHeader, Route, Segment, SeqRange, Side, TcpHeader};
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::schema::FilterValue;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
@@ -170,12 +170,12 @@ impl sys::kraft_packet {
         // SAFETY: as the caller promises.
         let address = |side: usize| unsafe { byte_slice(self.addresses[side], self.address_length) };
         let hosts = match (ip_address(address(0)), ip_address(address(1))) {
-            (Some(a), Some(b)) => Some([a, b]),
+            (Some(a), Some(b)) => Some(BySide([a, b])),
             _ => None,
         };
         Route {
             hosts,
-            ports: self.ports,
+            ports: BySide(self.ports),
             sender: sender_side(self.sender_is_b),
             server_port: None,
         }

@@ -10,7 +10,7 @@
 use std::ops::Range;
 
 use kraft_analysis::{Analysis, Dissection, Pdu};
-use kraft_net::{Side, TcpHeader, TrackedSegment, seq_distance};
+use kraft_net::{BySide, Side, TcpHeader, TrackedSegment, seq_distance};
 use kraft_protocol::bytes::{Tape, contains_hidden};
 use kraft_protocol::redact::has_long_tail;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
@@ -25,7 +25,7 @@ const MAX_DEPENDENCIES: usize = 32;
 #[derive(Default)]
 pub(super) struct RequestFrames {
     /// Both directions of each connection, by its id.
-    flows: Vec<[Flow; 2]>,
+    flows: Vec<BySide<Flow>>,
     /// The last TCP segment with payload, of any connection.
     segment: FrameSegment,
     /// The frames of all harmless runs.
@@ -106,7 +106,7 @@ impl RequestFrames {
         let connection = stream.and_then(|stream| stream.connection);
         let flows = connection.and_then(|connection| self.flows.get_mut(connection.0 as usize));
         if let (Some(flows), false) = (flows, tracked.is_repeated()) {
-            flows[tracked.sender as usize].add(self.segment);
+            flows[tracked.sender].add(self.segment);
         }
     }
 
@@ -123,7 +123,7 @@ impl RequestFrames {
                 sequence: None,
             };
         }
-        let flow = &mut self.flows[index][sender as usize];
+        let flow = &mut self.flows[index][sender];
         if self.is_reordered {
             flow.run.is_withheld = true;
         } else {
@@ -134,7 +134,7 @@ impl RequestFrames {
 
     /// Records the next PDU in that payload. `dissection` is `None` after a panic.
     pub(super) fn on_pdu(&mut self, dissection: Option<&Dissection>, pdu: &Pdu, tape: &Tape) {
-        let flow = &mut self.flows[pdu.connection.0 as usize][pdu.sender as usize];
+        let flow = &mut self.flows[pdu.connection.0 as usize][pdu.sender];
         flow.remaining = flow.remaining.saturating_sub(pdu.length);
         let run = &mut flow.run;
         run.is_withheld |= !dissection.is_some_and(|dissection| is_harmless_request(dissection, pdu, tape));

@@ -47,12 +47,7 @@ impl PduObserver for Collector {
             return;
         }
         let connection = analysis.state().connection(pdu.connection);
-        let address_of = |side: Side| {
-            analysis
-                .state()
-                .names
-                .socket_address(connection.endpoints[side as usize])
-        };
+        let address_of = |side: Side| analysis.state().names.socket_address(connection.endpoints[side]);
         let captured = CapturedPdu {
             frame: pdu.frame.frame,
             time: pdu.frame.time,

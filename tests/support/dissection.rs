@@ -8,7 +8,7 @@ use std::path::Path;
 use etherparse::{NetSlice, SlicedPacket, TransportSlice};
 use kraft_analysis::{Analysis, Dissection, Pass};
 use kraft_capture::Reader;
-use kraft_net::{IpHeader, Side, TcpHeader};
+use kraft_net::{BySide, IpHeader, Side, TcpHeader};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
 
@@ -136,7 +136,7 @@ pub fn analysis_with_connections_of<'a>(pdus: impl IntoIterator<Item = &'a Captu
     }
     let mut analysis = Analysis::default();
     for number in 0..ends.last_key_value().map_or(0, |(last, _)| last + 1) {
-        state_mut(&mut analysis).add_connection(ends.get(&number).copied());
+        state_mut(&mut analysis).add_connection(ends.get(&number).copied().map(BySide));
     }
     analysis
 }

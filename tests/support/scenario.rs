@@ -7,7 +7,7 @@ use bytes::BytesMut;
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
 use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
-use kraft_net::{Segment, SeqRange, Side, StreamGaps, TcpEvent, TcpFrame, seen};
+use kraft_net::{BySide, Segment, SeqRange, Side, StreamGaps, TcpEvent, TcpFrame, seen};
 use kraft_protocol::bytes::{ByteRange, Tape, TapeEvent};
 use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
 use kraft_report::TappedPdu;
@@ -146,8 +146,8 @@ impl Scenario {
         lost: [u32; 2],
     ) {
         let mut frame = self.next_tcp_frame(handle, completeness, sender);
-        frame.unacknowledged = [Some(unacknowledged), Some(0)];
-        frame.lost_segment_size = lost;
+        frame.unacknowledged = BySide([Some(unacknowledged), Some(0)]);
+        frame.lost_segment_size = BySide(lost);
         if sender == Side::A && lost[0] > 0 && completeness & (seen::FIN | seen::RST) == 0 {
             frame.event = Some(TcpEvent::DataRetransmitted);
         }
@@ -184,13 +184,13 @@ impl Scenario {
             sidecar: None,
             is_tls: false,
             has_proxy_header: false,
-            sent: [Some(100); 2],
-            unacknowledged: [Some(0); 2],
-            lost_segment_size: [0; 2],
+            sent: BySide([Some(100); 2]),
+            unacknowledged: BySide([Some(0); 2]),
+            lost_segment_size: BySide::both(0),
             syns: 1,
             follows_gap: false,
             gaps: StreamGaps {
-                captured_sides: [true; 2],
+                captured_sides: BySide::both(true),
                 ..StreamGaps::default()
             },
         }
@@ -440,9 +440,9 @@ impl Scenario {
 }
 
 /// The addresses of a client and a server.
-fn endpoints(client: Address, server: Address) -> [SocketAddr; 2] {
+fn endpoints(client: Address, server: Address) -> BySide<SocketAddr> {
     let end = |host: Address, port| SocketAddr::from((Ipv6Addr::from(u128::from(host)), port));
-    [end(client, 40_000), end(server, 9093)]
+    BySide([end(client, 40_000), end(server, 9093)])
 }
 
 /// Encodes a header and a body, and prepends the size prefix.

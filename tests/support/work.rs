@@ -5,7 +5,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
-use kraft_net::{Segment, SeqRange, Side};
+use kraft_net::{BySide, Segment, SeqRange, Side};
 use kraft_protocol::bytes::{ByteReader, Tape};
 use kraft_protocol::decode::{DecodeContext, RecordsWanted, decode, decode_with_context};
 use kraft_protocol::schema;
@@ -105,7 +105,7 @@ pub struct RegistrationLoad {
 struct Connection {
     id: ConnectionId,
     /// The next TCP sequence number of each side.
-    next_seq: [u32; 2],
+    next_seq: BySide<u32>,
 }
 
 impl RegistrationLoad {
@@ -115,7 +115,7 @@ impl RegistrationLoad {
         let mut analysis = Analysis::default();
         let connect = |number| Connection {
             id: state_mut(&mut analysis).add_connection(Some(endpoints(number))),
-            next_seq: [1, 1],
+            next_seq: BySide([1, 1]),
         };
         let connections = (0..connections).map(connect).collect();
         let request = request.to_vec();
@@ -172,11 +172,11 @@ impl RegistrationLoad {
             &*self.response
         };
         let length = captured.len() as u32;
-        let first = next_seq[sender as usize];
-        next_seq[sender as usize] = first.wrapping_add(length);
+        let first = next_seq[sender];
+        next_seq[sender] = first.wrapping_add(length);
         let sequence = Some(SeqRange {
             start: first,
-            end: next_seq[sender as usize],
+            end: next_seq[sender],
         });
         let first_pdu = state_mut(&mut self.analysis).connection_mut(*id).first_pdu(
             sender,
@@ -209,9 +209,9 @@ impl RegistrationLoad {
 
 /// The addresses of a connection. Each broker has its own address; the controller's is always the same.
 #[inline]
-fn endpoints(connection: usize) -> [SocketAddr; 2] {
+fn endpoints(connection: usize) -> BySide<SocketAddr> {
     let end = |host: usize, port| SocketAddr::from((Ipv4Addr::from(0x0a00_0001 + host as u32), port));
-    [end(connection + 1, 40_000), end(0, 9093)]
+    BySide([end(connection + 1, 40_000), end(0, 9093)])
 }
 
 #[inline]

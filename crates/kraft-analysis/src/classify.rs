@@ -88,7 +88,7 @@ impl Analysis {
             } else {
                 sender
             };
-            let port = stream.addresses[server as usize].port();
+            let port = stream.addresses[server].port();
             let ports = &self.state.capture.ports;
             if stream.connection.is_some()
                 || ports.is_server_port(port)
@@ -97,7 +97,7 @@ impl Analysis {
                 return Some(port);
             }
         }
-        let server = stream.addresses[sender.other() as usize];
+        let server = stream.addresses[sender.other()];
         let is_first = stream.tcp.client == Some(sender) && stream.tcp.first_byte(sender) == Some(header.payload_seq());
         let is_named = || self.state.capture.ports.is_server_port(server.port());
         (is_first && (is_named() || self.state.is_known_server(server))).then_some(server.port())
@@ -118,7 +118,7 @@ impl Analysis {
     /// Whether a segment may start in the middle of a request. The search for the next request costs time for each
     /// byte, so it is only done if the receiver is likely to be a broker.
     fn may_continue_request(&self, route: &Route) -> bool {
-        let port = route.ports[route.sender.other() as usize];
+        let port = route.ports[route.sender.other()];
         route.server_port.is_none()
             && (route.client(&self.state.capture.ports) == Some(route.sender)
                 || resembles_default_port(port)
@@ -156,7 +156,7 @@ impl Analysis {
             SenderRole::ClientOfKnownServer
         } else if route.client(&self.state.capture.ports) == Some(route.sender) {
             SenderRole::Client
-        } else if route.ports[route.sender as usize] > route.ports[route.sender.other() as usize] {
+        } else if route.ports[route.sender] > route.ports[route.sender.other()] {
             SenderRole::LikelyClient
         } else {
             SenderRole::Unknown
@@ -166,7 +166,7 @@ impl Analysis {
 
     fn goes_to_known_server(&self, route: &Route) -> bool {
         let addresses = route.socket_addrs();
-        addresses.is_some_and(|addresses| self.state.is_known_server(addresses[route.sender.other() as usize]))
+        addresses.is_some_and(|addresses| self.state.is_known_server(addresses[route.sender.other()]))
     }
 
     /// Records which side is the client, after it has [started](Analysis::starts_kafka) a connection with a request.
@@ -198,7 +198,7 @@ impl Analysis {
         if is_expected_response(captured, connection) {
             return Direction::Response;
         }
-        let continues_request = !connection.transport.flows[Side::A as usize].is_between_messages();
+        let continues_request = !connection.transport.flows[Side::A].is_between_messages();
         if continues_request || is_kafka_connection(captured, length, MAX_SIZE, SenderRole::Client, tape) {
             Direction::Request
         } else {
@@ -232,14 +232,14 @@ impl Analysis {
     ///
     /// Call this only in the first pass; later passes use the recorded PDUs.
     pub fn stray_bytes(&mut self, connection: ConnectionId, sender: Side, segment: &Segment) -> Option<u32> {
-        if self.state.connection(connection).transport.flows[sender as usize].follows_gap(segment) {
+        if self.state.connection(connection).transport.flows[sender].follows_gap(segment) {
             self.record_gap(connection);
         }
         let now = self.state.capture.clock.now().unwrap_or(self.state.now);
         let connection = self.state.connection_mut(connection);
-        connection.transport.read[sender as usize].message_started_at = now;
+        connection.transport.read[sender].message_started_at = now;
         let stray = connection.first_pdu(sender, segment).unwrap_or(segment.length);
-        if connection.transport.flows[sender as usize].defers(segment, stray) {
+        if connection.transport.flows[sender].defers(segment, stray) {
             None
         } else {
             Some(stray)
@@ -248,7 +248,7 @@ impl Analysis {
 
     /// Whether the incomplete PDU in the last segment has to be passed again with the next one, whatever its size is.
     pub fn has_candidate(&self, connection: ConnectionId, sender: Side) -> bool {
-        self.state.connection(connection).transport.flows[sender as usize].has_candidate()
+        self.state.connection(connection).transport.flows[sender].has_candidate()
     }
 
     /// Returns the length of the PROXY protocol header at the start of a segment, and the protocol of the data after it.
@@ -278,7 +278,7 @@ impl Analysis {
         }
         if incoming.is_first_pass {
             let sender = incoming.sender;
-            let has_port = |side: Side| connection.endpoints[side as usize].port == port;
+            let has_port = |side: Side| connection.endpoints[side].port == port;
             let from_client = has_port(sender.other()) && !has_port(sender);
             connection.release_if_foreign(sender, from_client, incoming.frame, &incoming.segment);
             if !connection.transport.is_kafka_at(incoming.frame) {

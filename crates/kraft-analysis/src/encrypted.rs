@@ -35,8 +35,8 @@ pub(crate) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, eng
     let Some(session) = connection.undecrypted().filter(|session| session.has_short_record) else {
         return;
     };
-    let host = connection.endpoints[session.client as usize].host;
-    let server = connection.endpoints[session.client.other() as usize];
+    let host = connection.endpoints[session.client].host;
+    let server = connection.endpoints[session.client.other()];
 
     endpoint::on_encrypted_response(session, &mut recorder(host, server, at, state, engine));
     if let Some((_, balancer)) = connection.balancer {
@@ -75,14 +75,11 @@ pub(crate) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, 
 
     let now = frame.frame_ref.time;
     let client = session.client;
-    let path = (
-        connection.endpoints[client as usize].host,
-        connection.endpoints[client.other() as usize],
-    );
+    let path = (connection.endpoints[client].host, connection.endpoints[client.other()]);
     if event == TcpEvent::Closed && frame.sender == client {
         if session.is_overdue(now) && state.awaited_on(connection, request.started_at) != Some(Awaited::Ack) {
             // The next connection is accepted before its PROXY header names a client.
-            let sender = connection.packet_endpoints()[client as usize].host;
+            let sender = connection.packet_endpoints()[client].host;
             state.clients.encrypted.abandoned_at.insert((sender, path.1), now);
         }
         return;
@@ -101,7 +98,7 @@ pub(crate) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, 
                 .retransmitted_at
                 .is_some_and(|time| time - request.started_at >= LOSS_TIMEOUT);
             // A large request may be lost because of its size.
-            let is_small = frame.lost_segment_size[client as usize] < LARGE_SEGMENT;
+            let is_small = frame.lost_segment_size[client] < LARGE_SEGMENT;
             waited >= LOSS_TIMEOUT && is_small && !was_counted
         }
         _ => false,

@@ -7,7 +7,7 @@ use kraft_diagnosis::Engine;
 use kraft_diagnosis::checks::{self, EventContext, NetworkEvent};
 use kraft_net::tls::{TlsEvent, has_application_data};
 use kraft_net::{
-    DnsMessage, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, PduKind, Segment, Side, TcpEvent, TcpFrame,
+    BySide, DnsMessage, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, PduKind, Segment, Side, TcpEvent, TcpFrame,
     detect_foreign_protocol, seen,
 };
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, PduId, Timestamp};
@@ -60,7 +60,7 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
         let is_relevant = match id {
             Some(id) => !state.connection(id).is_copy(),
             None => {
-                let server = frame.addresses[client_side.other() as usize];
+                let server = frame.addresses[client_side.other()];
                 let mut addresses = iter::once(server).chain(frame.translated_server);
                 addresses.any(|address| state.may_be_kafka_server(address))
             }
@@ -73,7 +73,7 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
     let Some(id) = id else { return };
     let connection = state.connection_mut(id);
     if frame.follows_gap {
-        for status in &mut connection.tls.decryption {
+        for status in connection.tls.decryption.iter_mut() {
             status.on_gap();
         }
     }
@@ -90,7 +90,7 @@ fn on_close(frame: &TcpFrame, id: ConnectionId, state: &mut State, engine: &mut 
         by: frame.sender,
         frame: frame.frame_ref.frame,
         is_reset: frame.has(seen::RST),
-        has_received_all: frame.unacknowledged[frame.sender.other() as usize] == Some(0),
+        has_received_all: frame.unacknowledged[frame.sender.other()] == Some(0),
     });
     let has_gaps = connection.undecrypted_without_gaps().is_none();
     let reader = &mut connection.tls.reader;
@@ -108,7 +108,7 @@ fn close_before_request(frame: &TcpFrame, connection: &Connection) -> Option<Tcp
     let server = frame.client?.other();
     let is_missed = frame.has(seen::FIN | seen::RST) && frame.event.is_none() && !connection.is_closed();
     // A FIN counts as one byte.
-    if !is_missed || frame.sender == server || frame.sent[server as usize]? > 1 {
+    if !is_missed || frame.sender == server || frame.sent[server]? > 1 {
         return None;
     }
     Some(TcpFrame {
@@ -160,11 +160,8 @@ fn on_tcp_event(
             state.endpoints.servers.all.entry(server).closed_busy_connection_at = Some(at.time);
         }
         // A large request may be lost because of its size, and not because the connection was idle.
-        (TcpEvent::DataRetransmitted, Some(id)) if frame.lost_segment_size[frame.sender as usize] < LARGE_SEGMENT => {
-            let path = (
-                state.connection(id).packet_endpoints()[client_side as usize].host,
-                server,
-            );
+        (TcpEvent::DataRetransmitted, Some(id)) if frame.lost_segment_size[frame.sender] < LARGE_SEGMENT => {
+            let path = (state.connection(id).packet_endpoints()[client_side].host, server);
             if let Some(request) = request_lost_after_idle(state.connection(id), at.time) {
                 state.clients.lost_requests.insert(path, (id, request));
             } else {
@@ -184,17 +181,22 @@ fn on_tcp_event(
 
 /// The addresses that a TCP event concerns, indexed by side. The client is the one in a PROXY header, unless the server may
 /// have rejected that header, which would be the load balancer's problem.
-fn endpoints_of_event(frame: &TcpFrame, client_side: Side, id: Option<ConnectionId>, state: &State) -> [Endpoint; 2] {
+fn endpoints_of_event(
+    frame: &TcpFrame,
+    client_side: Side,
+    id: Option<ConnectionId>,
+    state: &State,
+) -> BySide<Endpoint> {
     let mut endpoints = frame.addresses.map(|address| state.names.endpoint(address));
     let Some(client) = id.and_then(|id| state.connection(id).proxied_client()) else {
         return endpoints;
     };
-    let server_side = client_side.other() as usize;
+    let server_side = client_side.other();
     // A FIN counts as one byte.
     let has_responded = frame.sent[server_side] > Some(1);
     let server = state.endpoints.servers.all.get(&endpoints[server_side]);
     if has_responded || server.is_some_and(|server| server.accepts_proxy_header) {
-        endpoints[client_side as usize] = client;
+        endpoints[client_side] = client;
     }
     endpoints
 }
@@ -249,7 +251,7 @@ pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut E
         is_decrypted,
     );
     if has_application_data(&tls.segment) {
-        connection.tls.decryption[tls.sender as usize].on_encrypted_data();
+        connection.tls.decryption[tls.sender].on_encrypted_data();
     }
     let is_new_response = count_responses(connection) > responses_before;
     if connection.tls.has_stopped_decrypting() {
@@ -326,7 +328,7 @@ pub(crate) fn on_dns_response(
 ) {
     if let Some(unresolved) = encrypted::on_dns_response(response, hosts, at, state, engine) {
         let endpoints = [unresolved.client, unresolved.server];
-        let context = event_context(&unresolved.event, at, endpoints, Side::A, None, state);
+        let context = event_context(&unresolved.event, at, BySide(endpoints), Side::A, None, state);
         checks::on_event(&context, None, None, engine);
     }
 }
@@ -359,17 +361,17 @@ fn may_be_other_protocol(connection: &Connection) -> bool {
 fn event_context<'a>(
     event: &'a NetworkEvent,
     at: FrameRef,
-    endpoints: [Endpoint; 2],
+    endpoints: BySide<Endpoint>,
     client_side: Side,
     id: Option<ConnectionId>,
     state: &'a State,
 ) -> EventContext<'a> {
     let connection = id.map(|id| state.connection(id));
     let client = ClientKey {
-        host: endpoints[client_side as usize].host,
+        host: endpoints[client_side].host,
         id: connection.and_then(|connection| connection.parties.client_name()),
     };
-    let server = endpoints[client_side.other() as usize];
+    let server = endpoints[client_side.other()];
     EventContext {
         event,
         at,

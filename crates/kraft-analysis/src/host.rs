@@ -1,7 +1,7 @@
 //! Records what only a host knows: what it has decrypted, skipped or evicted, and what its user has said about the bytes.
 
 use kraft_diagnosis::Engine;
-use kraft_net::{Framer, Segment, Side, TcpStream, starts_with_http_request};
+use kraft_net::{BySide, Framer, Segment, Side, TcpStream, starts_with_http_request};
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, NameKind, NameTable, PduId};
 
 use super::Analysis;
@@ -16,7 +16,7 @@ impl Analysis {
         }
         let Some(id) = stream.connection else {
             let Some(client) = stream.tcp.client else { return false };
-            let server = stream.addresses[client.other() as usize];
+            let server = stream.addresses[client.other()];
             return self.state.may_be_kafka_server(server);
         };
         let connection = self.state.connection(id);
@@ -30,10 +30,7 @@ impl Analysis {
 
     /// Swaps the framer of a direction with another one, so that a host can pass bytes from an earlier part of the stream.
     pub fn swap_framer(&mut self, id: ConnectionId, sender: Side, framer: &mut Framer) {
-        std::mem::swap(
-            &mut self.state.connection_mut(id).transport.flows[sender as usize],
-            framer,
-        );
+        std::mem::swap(&mut self.state.connection_mut(id).transport.flows[sender], framer);
     }
 }
 
@@ -48,7 +45,7 @@ impl Analysis {
     /// the stream counts as Kafka traffic, they are unread. So is all the rest, unless a later request is decoded.
     pub fn on_skipped_plaintext(&mut self, stream: u32, sender: Side, length: u32) {
         let stream = self.state.connections.streams.stream_mut(stream);
-        let skipped = &mut stream.skipped_plaintext[sender as usize];
+        let skipped = &mut stream.skipped_plaintext[sender];
         *skipped = skipped.saturating_add(length);
     }
 }
@@ -93,7 +90,7 @@ impl Analysis {
             return;
         };
         let stream = self.state.connections.streams.stream_mut(stream);
-        let skipped = &mut stream.skipped_plaintext[sender as usize];
+        let skipped = &mut stream.skipped_plaintext[sender];
         *skipped = skipped.saturating_sub(length);
     }
 
@@ -150,7 +147,7 @@ impl Analysis {
 
     /// Counts an incomplete message from `sender` whose bytes the host has evicted.
     pub fn on_evicted_message(&mut self, id: ConnectionId, sender: Side) {
-        self.state.connection_mut(id).transport.read[sender as usize].evicted_messages += 1;
+        self.state.connection_mut(id).transport.read[sender].evicted_messages += 1;
     }
 
     /// Counts connections that the host has evicted although they may have gone on.
@@ -176,7 +173,7 @@ impl Analysis {
         let state = &mut self.state;
         let id = state.add_connection(None);
         state.connection_mut(id).endpoints =
-            hosts.map(|host| Endpoint::host_only(state.names.intern(NameKind::Host, host)));
+            BySide(hosts).map(|host| Endpoint::host_only(state.names.intern(NameKind::Host, host)));
         id
     }
 

@@ -8,7 +8,7 @@
 use std::ops::Range;
 
 use foldhash::{HashMap, HashSet};
-use kraft_net::{Framer, Segment, Side, SnapLength, StreamKey, TcpHeader, proxy};
+use kraft_net::{BySide, Framer, Segment, Side, SnapLength, StreamKey, TcpHeader, proxy};
 use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
 use kraft_state::State;
 
@@ -50,9 +50,9 @@ pub struct QueuedPayload {
 /// The position of a TCP stream after its queued input. Arrays are indexed by [`Side`].
 #[derive(Debug)]
 struct Position {
-    next_seqs: [Option<u32>; 2],
+    next_seqs: BySide<Option<u32>>,
     /// `None` unless the stream is plaintext Kafka.
-    kafka: Option<(ConnectionId, [Framer; 2])>,
+    kafka: Option<(ConnectionId, BySide<Framer>)>,
 }
 
 impl Position {
@@ -62,7 +62,7 @@ impl Position {
         let plaintext = stream.connection.filter(|id| state.connection(*id).is_plaintext());
         let next_seqs = stream.tcp.next_seqs();
         // Even after a greeting from the server, the client's first bytes can make the stream Kafka's: see `implied_port`.
-        let has_sent = |client: Side| stream.tcp.first_byte(client) != next_seqs[client as usize];
+        let has_sent = |client: Side| stream.tcp.first_byte(client) != next_seqs[client];
         let is_other = stream.is_surveyed && stream.tcp.client.is_some_and(has_sent);
         // The halves of a redirected connection would each have a position. They are only recognized at the first reply.
         let may_be_redirected = stream.sidecar.is_some() || next_seqs.contains(&None);
@@ -77,7 +77,7 @@ impl Position {
 
     /// Moves past a segment. Returns false if that is neither the next one nor a keep-alive probe.
     fn advance(&mut self, header: &TcpHeader, sender: Side) -> bool {
-        let next_seq = &mut self.next_seqs[sender as usize];
+        let next_seq = &mut self.next_seqs[sender];
         if header.continues_at(*next_seq) {
             *next_seq = Some(header.payload_range().end);
             return true;
@@ -172,7 +172,7 @@ impl Queue {
         else {
             return false;
         };
-        if *id != connection || !framers[sender as usize].advance_in_sync(segment) {
+        if *id != connection || !framers[sender].advance_in_sync(segment) {
             return false;
         }
 

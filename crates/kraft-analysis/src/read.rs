@@ -53,7 +53,7 @@ pub(crate) fn decode_pdu(dissection: &mut Dissection, pdu: &Pdu, pass: Pass, sta
         dissection.is_overwritten = dissection.kind == PduKind::Message && is_fault_in_filler(pdu.captured, tape);
         dissection.is_malformed = dissection.is_overwritten || first_fatal_fault(tape).is_some();
         if !has_valid_size && pass == Pass::First {
-            state.connection_mut(pdu.connection).transport.flows[pdu.sender as usize].lose_sync();
+            state.connection_mut(pdu.connection).transport.flows[pdu.sender].lose_sync();
         }
     }
 

@@ -117,9 +117,7 @@ impl Analysis {
         let sent = stream.map(|stream| stream.to_frame(&segment.tracked).sent);
         let total_sent: u64 = sent.into_iter().flatten().flatten().map(u64::from).sum();
         // A PROXY header in a segment of its own is no missed start.
-        let proxy_header = stream.map_or(0, |stream| {
-            stream.tcp.sent[segment.tracked.sender as usize].proxy_header
-        });
+        let proxy_header = stream.map_or(0, |stream| stream.tcp.sent[segment.tracked.sender].proxy_header);
         let total_sent = total_sent.saturating_sub(proxy_header.saturating_sub(segment.header.proxy_header).into());
 
         let connection = state.connection_mut(connection);
@@ -259,7 +257,7 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
     }
     let connection = state.connection_mut(id);
     connection.copy.is_duplicate = is_duplicate;
-    connection.transport.gaps.has_first_segment[tracked.sender as usize] |= is_first;
+    connection.transport.gaps.has_first_segment[tracked.sender] |= is_first;
     if tracked.analysis.revokes_reset {
         connection.transport.closing = None;
     }

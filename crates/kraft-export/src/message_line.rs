@@ -85,7 +85,7 @@ impl<'a> MessageLine<'a> {
     fn addresses(&self) -> [SocketAddr; 2] {
         let state = self.analysis.state();
         let endpoints = state.connection(self.pdu.connection).packet_endpoints();
-        [self.pdu.sender, self.pdu.sender.other()].map(|side| state.names.socket_address(endpoints[side as usize]))
+        [self.pdu.sender, self.pdu.sender.other()].map(|side| state.names.socket_address(endpoints[side]))
     }
 
     /// The client behind a load balancer, from the PROXY header of the connection.

@@ -5,7 +5,7 @@
 
 use kraft_protocol::util::{FrameRef, TimeDelta, Timestamp};
 
-use super::recognize::Side;
+use super::side::{BySide, Side};
 use super::streams::Duplicate;
 
 /// A frame may be this much older than an earlier frame without any step of the clock. With several interfaces, dumpcap
@@ -35,7 +35,7 @@ pub struct CaptureClock {
     /// `None` if the clock has never stepped back.
     pub steps_back: Option<StepsBack>,
     /// For each sending [`Side`], the shortest delay of a duplicate that may come from another clock.
-    duplicate_delays: [Option<TimeDelta>; 2],
+    duplicate_delays: BySide<Option<TimeDelta>>,
     /// How many of those duplicates were captured after their own acknowledgment.
     impossible_duplicates: u32,
     /// The first frame after the last interruption: a step back, or a time in which nothing was recorded.
@@ -100,7 +100,7 @@ impl CaptureClock {
         if duplicate.delay < MIN_OFFSET {
             return;
         }
-        let shortest = self.duplicate_delays[sender as usize].get_or_insert(duplicate.delay);
+        let shortest = self.duplicate_delays[sender].get_or_insert(duplicate.delay);
         *shortest = duplicate.delay.min(*shortest);
         if duplicate.is_after_its_ack {
             self.impossible_duplicates = self.impossible_duplicates.saturating_add(1);
@@ -116,7 +116,7 @@ impl CaptureClock {
             return None;
         }
         // The transit time is added to the offset in one direction, and subtracted in the other.
-        let [one_way, other_way] = self.duplicate_delays;
+        let BySide([one_way, other_way]) = self.duplicate_delays;
         Some((one_way? + other_way?) / 2)
     }
 }

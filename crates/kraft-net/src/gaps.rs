@@ -2,7 +2,7 @@
 
 use kraft_protocol::util::Timestamp;
 
-use super::recognize::Side;
+use super::side::{BySide, Side};
 
 /// The gaps that the TCP headers of a connection show.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -10,7 +10,7 @@ pub struct StreamGaps {
     /// The number of places where data reached its receiver but is missing from the capture.
     pub missing_places: u32,
     /// Whether any segment of a side was captured, indexed by [`Side`].
-    pub captured_sides: [bool; 2],
+    pub captured_sides: BySide<bool>,
     /// Whether a side is known to receive from its peer: it has acknowledged a SYN or new data.
     pub peer_responds: bool,
 }
@@ -29,7 +29,7 @@ pub struct CaptureGaps {
     /// Whether the first bytes of the connection were not read.
     pub lacks_start: bool,
     /// Whether the first segment of each side was captured, however late. Indexed by the sender.
-    pub has_first_segment: [bool; 2],
+    pub has_first_segment: BySide<bool>,
     /// Whether the capture has only the payload, like a file of exported PDUs. It does not show a FIN or a RST then.
     pub lacks_tcp: bool,
     /// The number of signs so far that bytes were missing or out of order, even if they have arrived later.
@@ -66,7 +66,7 @@ impl CaptureGaps {
     /// Whether only one side was captured. The other side may be down.
     pub fn is_one_sided(&self) -> bool {
         self.stream
-            .is_some_and(|stream| stream.captured_sides[Side::A as usize] != stream.captured_sides[Side::B as usize])
+            .is_some_and(|stream| stream.captured_sides[Side::A] != stream.captured_sides[Side::B])
     }
 
     /// Whether only one side was captured, although the other side evidently responds.

@@ -25,6 +25,7 @@ mod relay;
 mod reorder;
 mod route;
 mod sequence;
+mod side;
 mod snapshots;
 mod streams;
 mod tcp;
@@ -47,13 +48,14 @@ pub use other_protocols::{ForeignProtocol, detect_foreign_protocol, starts_with_
 pub use payload::SentPayload;
 pub use pdus::{ForwardedHeader, NamedBroker, PduHeader, PduIndex, PduKind};
 pub use recognize::{
-    HEADER_TO_CLIENT_ID, RequestLikelihood, SenderRole, Side, client_id_likelihood, direction, find_produce,
+    HEADER_TO_CLIENT_ID, RequestLikelihood, SenderRole, client_id_likelihood, direction, find_produce,
     is_anonymous_request, is_kafka_connection, is_kerberos_token, request_likelihood,
 };
 pub use relay::{MessageHash, ProxyHost, RelayOutcome, RelayedRequests, WatchedRequest};
 pub use reorder::{OwnedChunk, ReorderBuffer, StreamChunk};
 pub use route::Route;
 pub use sequence::{MAX_RETRANSMISSION_DISTANCE, SeqRange, seq_distance};
+pub use side::{BySide, Side};
 pub use snapshots::{ChunkBeginning, SnapshotChunk, SnapshotKey, SnapshotReassembler, bytes_to_complete_batch};
 pub use streams::{StreamKey, TcpStream, TcpStreams, TrackedSegment};
 pub use tcp::{

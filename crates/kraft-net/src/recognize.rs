@@ -11,6 +11,8 @@ use kraft_protocol::schema::{Api, api, header, removed_in_kafka_4};
 use kraft_protocol::util::Direction;
 use kraft_protocol::views::{ProduceRequest, View};
 
+use super::side::Side;
+
 /// The offset of the client id's length in a request: after the size prefix, API key, version and correlation id.
 const CLIENT_ID_OFFSET: u32 = 12;
 
@@ -51,25 +53,6 @@ const BATCH_MAGIC_OFFSET: usize = 16;
 
 /// How many bytes of a message are decoded to recognize it. The limit keeps a search in hostile data linear.
 const PREFIX_LENGTH: usize = 1024;
-
-/// One end of a connection. It does not matter which end is `A`, as long as it never changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Side {
-    /// The first end.
-    A = 0,
-    /// The second end.
-    B = 1,
-}
-
-impl Side {
-    /// The opposite end.
-    pub const fn other(self) -> Side {
-        match self {
-            Side::A => Side::B,
-            Side::B => Side::A,
-        }
-    }
-}
 
 /// The role of the side that sent the first captured bytes of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

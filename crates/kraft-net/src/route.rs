@@ -3,15 +3,15 @@
 use std::net::{IpAddr, SocketAddr};
 
 use super::ports::Ports;
-use super::recognize::Side;
+use super::side::{BySide, Side};
 
 /// The two ends of a packet. Arrays are indexed by [`Side`].
 #[derive(Clone, Copy, Debug)]
 pub struct Route {
     /// The IP addresses. `None` if the network layer is not IP.
-    pub hosts: Option<[IpAddr; 2]>,
+    pub hosts: Option<BySide<IpAddr>>,
     /// The TCP ports.
-    pub ports: [u16; 2],
+    pub ports: BySide<u16>,
     /// The side that sent the packet.
     pub sender: Side,
     /// The destination port of the SYN. `None` if the handshake was not captured.
@@ -20,9 +20,9 @@ pub struct Route {
 
 impl Route {
     /// The address and port of each side. Returns `None` if the network layer is not IP.
-    pub fn socket_addrs(&self) -> Option<[SocketAddr; 2]> {
+    pub fn socket_addrs(&self) -> Option<BySide<SocketAddr>> {
         let hosts = self.hosts?;
-        Some([0, 1].map(|side| SocketAddr::new(hosts[side], self.ports[side])))
+        Some(BySide::from_fn(|side| SocketAddr::new(hosts[side], self.ports[side])))
     }
 
     /// The side that opened the connection. Returns `None` if the handshake was not captured, or both ports are equal.
@@ -41,8 +41,8 @@ impl Route {
     /// The side without a server port, if exactly one side has such a port.
     fn client_by_port(&self, is_server_port: impl Fn(u16) -> bool) -> Option<Side> {
         match self.ports.map(is_server_port) {
-            [true, false] => Some(Side::B),
-            [false, true] => Some(Side::A),
+            BySide([true, false]) => Some(Side::B),
+            BySide([false, true]) => Some(Side::A),
             _ => None,
         }
     }

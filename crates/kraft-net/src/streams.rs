@@ -20,8 +20,8 @@ use super::half_stream::PayloadKind;
 use super::icmp::QuotedSegment;
 use super::ports::Ports;
 use super::recent::{Fingerprint, RecentPacket, RecentPackets};
-use super::recognize::Side;
 use super::route::Route;
+use super::side::{BySide, Side};
 use super::tcp::{TcpEvent, TcpFrame, TcpHeader, WindowScale};
 use super::tcp_tracker::{SeqAnalysis, TcpTracker};
 use super::tls::DecryptionOutcome;
@@ -104,11 +104,11 @@ pub struct TcpStream {
     /// The result of decryption in the offline reader. `None` without TLS or without any secrets, and in the plugin.
     pub decryption: Option<DecryptionOutcome>,
     /// The number of bytes that were decrypted from TLS, but passed over in the search for a request, indexed by sender.
-    pub skipped_plaintext: [u32; 2],
+    pub skipped_plaintext: BySide<u32>,
     /// The last frame that was no duplicate.
     pub last_frame: FrameRef,
     /// The address of each side.
-    pub addresses: [SocketAddr; 2],
+    pub addresses: BySide<SocketAddr>,
     /// The local proxy to which the client's packets are redirected. `addresses` has their original destination.
     pub sidecar: Option<SocketAddr>,
     /// Whether the first segment or the handshake had numbers that look random.
@@ -121,7 +121,7 @@ pub struct TcpStream {
 impl TcpStream {
     /// Whether either side has [skipped plaintext](TcpStream::skipped_plaintext).
     pub fn has_skipped_plaintext(&self) -> bool {
-        self.skipped_plaintext != [0; 2]
+        self.skipped_plaintext != BySide::both(0)
     }
 
     fn new(header: &TcpHeader, sender: Side, frame: FrameRef) -> TcpStream {
@@ -131,12 +131,12 @@ impl TcpStream {
             is_surveyed: false,
             is_skipped: false,
             decryption: None,
-            skipped_plaintext: [0; 2],
+            skipped_plaintext: BySide::both(0),
             sidecar: None,
             last_frame: frame,
             addresses: match sender {
-                Side::A => [header.source, header.destination],
-                Side::B => [header.destination, header.source],
+                Side::A => BySide([header.source, header.destination]),
+                Side::B => BySide([header.destination, header.source]),
             },
             has_random_numbers: has_random_number(header),
             has_taken_over: false,
@@ -171,13 +171,13 @@ impl TcpStream {
             hosts: Some(self.addresses.map(|address| address.ip())),
             ports,
             sender,
-            server_port: self.tcp.client.map(|client| ports[client.other() as usize]),
+            server_port: self.tcp.client.map(|client| ports[client.other()]),
         }
     }
 
     /// Describes a segment from `sender` that was captured at `now`, and at the time `first` on this stream.
     fn duplicate_of(&self, header: &TcpHeader, sender: Side, first: Timestamp, now: Timestamp) -> Duplicate {
-        let half = &self.tcp.halves[sender as usize];
+        let half = &self.tcp.halves[sender];
         Duplicate {
             delay: (now - first).abs(),
             is_after_its_ack: header.length > 1 && half.was_acknowledged_before(header.payload_range().end, now),
@@ -338,7 +338,7 @@ impl TcpStreams {
             return true;
         };
         self.get(index)
-            .is_none_or(|stream| stream.tcp.halves[sender.other() as usize].is_beyond_capture(ack))
+            .is_none_or(|stream| stream.tcp.halves[sender.other()].is_beyond_capture(ack))
     }
 
     /// Processes the next segment of the capture.
@@ -449,7 +449,7 @@ impl TcpStreams {
         };
         let index = *self.halves.get(&(client, other_half))?;
         let stream = self.streams.get_mut(index)?;
-        let client_side = if stream.addresses[Side::A as usize] == client {
+        let client_side = if stream.addresses[Side::A] == client {
             Side::A
         } else {
             Side::B
@@ -459,7 +459,7 @@ impl TcpStreams {
         } else {
             client_side.other()
         };
-        let known_server = &mut stream.addresses[client_side.other() as usize];
+        let known_server = &mut stream.addresses[client_side.other()];
         if *known_server == server || !stream.tcp.is_first_reply(header, sender) {
             return None;
         }
@@ -533,8 +533,8 @@ impl TcpStreams {
         };
         let client = this.likely_client(ports);
         let other_client = other.likely_client(ports);
-        let ends = [client, client.other()].map(|side| this.addresses[side as usize]);
-        let other_ends = [other_client, other_client.other()].map(|side| other.addresses[side as usize]);
+        let ends = [client, client.other()].map(|side| this.addresses[side]);
+        let other_ends = [other_client, other_client.other()].map(|side| other.addresses[side]);
         let is_distinctive = this.has_random_numbers && (header.tsval.is_some() || header.ip_id != 0);
         // If any other connection might have these numbers, the packet must look as if it had just been forwarded.
         let is_first_segment = segment.previous_frame.frame == segment.frame.frame;
@@ -547,7 +547,7 @@ impl TcpStreams {
         }
 
         // A packet from the client passes the client's leg first, and a packet from the server passes it last.
-        if other.tcp.halves[other_client as usize].is_captured() {
+        if other.tcp.halves[other_client].is_captured() {
             self.make_copy(segment.stream, other_index, ports);
         } else {
             segment.demoted = other.connection;
@@ -560,7 +560,7 @@ impl TcpStreams {
             return;
         }
         let stream = self.stream_mut(copy);
-        let server = stream.addresses[stream.likely_client(ports).other() as usize];
+        let server = stream.addresses[stream.likely_client(ports).other()];
         stream.leg = NatLeg::Copy { original, lead: None };
         self.stream_mut(original).leg = NatLeg::Original { server };
     }
@@ -583,7 +583,7 @@ impl TcpStreams {
         }
 
         let now = segment.frame.time;
-        let requests = &original.tcp.halves[original.likely_client(ports) as usize];
+        let requests = &original.tcp.halves[original.likely_client(ports)];
         let lead = lead.filter(|lead| requests.is_beyond_capture(lead.end));
         let has_ended = lead.is_some_and(|lead| now - lead.since > NAT_WINDOW);
         let is_not_dissected = original.connection.is_none() && copy.connection.is_some();

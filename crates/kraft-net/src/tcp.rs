@@ -12,8 +12,8 @@ use super::gaps::StreamGaps;
 use super::icmp_error::IcmpError;
 use super::other_protocols::{ForeignProtocol, detect_foreign_protocol};
 use super::proxy;
-use super::recognize::Side;
 use super::sequence::SeqRange;
+use super::side::{BySide, Side};
 
 /// The payload size in bytes from which a segment counts as large. Every network should carry packets of 1280 bytes
 /// (RFC 8200), including the IP and TCP headers.
@@ -206,7 +206,7 @@ pub struct TcpFrame {
     /// The side that opened the connection. `None` if the handshake was not captured.
     pub client: Option<Side>,
     /// The address of each side.
-    pub addresses: [SocketAddr; 2],
+    pub addresses: BySide<SocketAddr>,
     /// The server's address behind a NAT, if the connection was also captured there.
     pub translated_server: Option<SocketAddr>,
     /// The local proxy that really is at the server's end, if the connection is redirected.
@@ -216,11 +216,11 @@ pub struct TcpFrame {
     /// Whether the client's first data was a PROXY protocol header.
     pub has_proxy_header: bool,
     /// The number of bytes that each side has sent. `None` if no segment of that side was captured.
-    pub sent: [Option<u32>; 2],
+    pub sent: BySide<Option<u32>>,
     /// The number of each side's bytes that its peer has not acknowledged. `None` unless both sides were captured.
-    pub unacknowledged: [Option<u32>; 2],
+    pub unacknowledged: BySide<Option<u32>>,
     /// The size in bytes of the segment that each side keeps retransmitting without an acknowledgment, or 0.
-    pub lost_segment_size: [u32; 2],
+    pub lost_segment_size: BySide<u32>,
     /// Whether the frame shows that earlier segments are missing from the capture, at least so far.
     pub follows_gap: bool,
     /// The parts of the connection that the capture lacks.

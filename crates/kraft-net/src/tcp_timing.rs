@@ -8,8 +8,8 @@ use std::ops::AddAssign;
 use kraft_protocol::util::{FrameRef, TimeDelta, Timestamp};
 
 use super::half_stream::PayloadKind;
-use super::recognize::Side;
 use super::sequence::{SeqRange, seq_distance};
+use super::side::{BySide, Side};
 use super::tcp::{LARGE_SEGMENT, TcpHeader, WindowScale};
 use super::tcp_tracker::SeqAnalysis;
 
@@ -156,9 +156,9 @@ impl AddAssign for SegmentStats {
 #[derive(Debug, Default)]
 pub struct TcpTiming {
     /// Indexed by the sending [`Side`].
-    halves: [SenderTiming; 2],
+    halves: BySide<SenderTiming>,
     /// The round trip from the capture point to each side. `None` until that side has acknowledged something.
-    pub round_trips: [Option<TimeDelta>; 2],
+    pub round_trips: BySide<Option<TimeDelta>>,
     /// The stalls since the last response.
     pub stalls: Vec<TcpStall>,
     /// The frames that show stalls, until a breakdown takes them.
@@ -184,14 +184,14 @@ impl TcpTiming {
     }
 
     fn on_data(&mut self, segment: &TimedSegment, continues_message: bool) {
-        let sender = segment.sender as usize;
+        let sender = segment.sender;
         let half = &mut self.halves[sender];
         let payload = segment.analysis.payload;
 
         if payload.kind == PayloadKind::New {
             let range = segment.header.payload_range();
             let round_trips = self.round_trips.map(Option::unwrap_or_default);
-            let end_to_end = round_trips[0] + round_trips[1];
+            let end_to_end = round_trips[Side::A] + round_trips[Side::B];
             half.count_new_segment(range.length(), segment.at.time, continues_message, end_to_end);
             half.last_data_frame = segment.at.frame;
             half.count_small_segment(range, segment.at.time, round_trips[sender], end_to_end);
@@ -207,7 +207,7 @@ impl TcpTiming {
         let window = segment.header.window;
         self.has_missing_bytes |= segment.analysis.ack.covers_hole;
 
-        let half = &mut self.halves[segment.sender.other() as usize];
+        let half = &mut self.halves[segment.sender.other()];
         let max_window = &mut half.stats.max_window;
         max_window.unscaled = max_window.unscaled.max(window);
         max_window.scale = segment.scale;
@@ -235,8 +235,8 @@ impl TcpTiming {
     /// Whether a segment is large and was sent right after earlier segments were acknowledged. The sender has then
     /// probably been waiting for that ACK.
     pub fn is_released_by_ack(&self, segment: &TimedSegment) -> bool {
-        let half = &self.halves[segment.sender as usize];
-        let round_trip = self.round_trips[segment.sender as usize].unwrap_or_default();
+        let half = &self.halves[segment.sender];
+        let round_trip = self.round_trips[segment.sender].unwrap_or_default();
         let is_large = segment.header.length >= LARGE_SEGMENT;
         is_large
             && half.last_ack_at > half.last_data_at
@@ -258,7 +258,7 @@ impl TcpTiming {
 
     /// Records that a message from `sender` is complete, and returns the time of its first byte.
     pub fn on_message_complete(&mut self, sender: Side, now: Timestamp, is_plaintext: bool) -> Timestamp {
-        let half = &mut self.halves[sender as usize];
+        let half = &mut self.halves[sender];
         // With TLS, the bytes before the first message belong to the handshake.
         let includes_handshake = !is_plaintext && !half.has_messages;
         half.has_messages = true;
@@ -270,14 +270,14 @@ impl TcpTiming {
 
     /// Records that bytes from `sender` could not be read, so that its next message has not begun with them.
     pub fn on_unread_bytes(&mut self, sender: Side) {
-        self.halves[sender as usize].message_started_at = None;
+        self.halves[sender].message_started_at = None;
         self.has_missing_bytes = true;
     }
 
     /// Adds a stall up to `now` for each window that is still closed.
     pub fn flush_zero_windows(&mut self, now: Timestamp) {
         for sender in [Side::A, Side::B] {
-            let half = &mut self.halves[sender as usize];
+            let half = &mut self.halves[sender];
             if let Some(since) = half.zero_window_since {
                 half.zero_window_since = Some(now);
                 self.add_stall(StallCause::ZeroWindow(sender.other()), since, now);
@@ -287,7 +287,7 @@ impl TcpTiming {
 
     /// Returns and resets the statistics of a side.
     pub fn take_stats(&mut self, sender: Side) -> SegmentStats {
-        std::mem::take(&mut self.halves[sender as usize].stats)
+        std::mem::take(&mut self.halves[sender].stats)
     }
 
     /// Frees unused capacity.
@@ -297,7 +297,7 @@ impl TcpTiming {
 
     /// The last segment with new data from `sender`, if there is one.
     pub fn last_data_of(&self, sender: Side) -> Option<FrameRef> {
-        let half = &self.halves[sender as usize];
+        let half = &self.halves[sender];
         if half.last_data_frame == 0 {
             return None;
         }
@@ -309,7 +309,7 @@ impl TcpTiming {
 
     /// The time since the last data of `sender`. Returns `None` if the receiver's window is closed.
     pub fn pause_of(&self, sender: Side, now: Timestamp) -> Option<TimeDelta> {
-        let half = &self.halves[sender as usize];
+        let half = &self.halves[sender];
         if half.zero_window_since.is_some() {
             return None;
         }

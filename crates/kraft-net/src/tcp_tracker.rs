@@ -7,8 +7,8 @@ use super::gaps::StreamGaps;
 use super::half_stream::{AckAnalysis, HalfStream, PayloadAnalysis, PayloadKind, Transmission};
 use super::payload::SentPayload;
 use super::proxy::ProxiedClient;
-use super::recognize::Side;
 use super::sequence::seq_distance;
+use super::side::{BySide, Side};
 use super::tcp::{TcpEvent, TcpHeader, WindowScale, seen};
 
 /// The number of unacknowledged segments that are stored for each direction of a connection that is dissected.
@@ -80,10 +80,10 @@ pub struct TcpTracker {
     /// The side that has begun with a PROXY protocol header, and the client that it names.
     pub proxied_client: Option<(Side, ProxiedClient)>,
     /// The sequence numbers of each direction.
-    pub(super) halves: [HalfStream; 2],
+    pub(super) halves: BySide<HalfStream>,
     /// The amount of payload in each direction.
-    pub sent: [SentPayload; 2],
-    sides: [SideState; 2],
+    pub sent: BySide<SentPayload>,
+    sides: BySide<SideState>,
     /// Whether a side is known to receive from its peer: it has acknowledged a SYN or new data.
     peer_responds: bool,
     /// Whether an ICMP error has quoted the SYN.
@@ -106,17 +106,17 @@ impl TcpTracker {
             return false;
         }
         let Some(ack) = header.ack else {
-            return self.sides[sender as usize].initial_seq != Some(header.seq);
+            return self.sides[sender].initial_seq != Some(header.seq);
         };
-        let client = sender.other() as usize;
-        let is_repeated = self.sides[sender as usize].initial_seq == Some(header.seq);
+        let client = sender.other();
+        let is_repeated = self.sides[sender].initial_seq == Some(header.seq);
         self.sides[client].has_acknowledged && !is_repeated && !self.halves[client].is_plausible_ack(ack)
     }
 
     /// Whether nothing of `sender` was captured yet, and its segment acknowledges what the other side has sent.
     pub(super) fn is_first_reply(&self, header: &TcpHeader, sender: Side) -> bool {
-        let peer = &self.halves[sender.other() as usize];
-        !self.halves[sender as usize].is_captured() && header.ack.is_some_and(|ack| peer.is_plausible_ack(ack))
+        let peer = &self.halves[sender.other()];
+        !self.halves[sender].is_captured() && header.ack.is_some_and(|ack| peer.is_plausible_ack(ack))
     }
 
     /// Whether the SYN has had neither a response nor an ICMP error.
@@ -162,7 +162,7 @@ impl TcpTracker {
         self.update_sender(header, sender);
         self.update_completeness(header, sender);
 
-        let half = &mut self.halves[sender as usize];
+        let half = &mut self.halves[sender];
         if header.is_rst {
             half.on_reset(header.seq);
         } else {
@@ -180,12 +180,12 @@ impl TcpTracker {
                 CAPACITY_IF_FOREIGN
             };
             analysis.payload = half.on_segment(segment, capacity);
-            self.sent[sender as usize].add(header, &analysis.payload, time);
-            self.sent[sender.other() as usize].is_blocked = header.window == 0;
+            self.sent[sender].add(header, &analysis.payload, time);
+            self.sent[sender.other()].is_blocked = header.window == 0;
         }
 
         if let Some(ack) = header.ack {
-            let peer = &mut self.halves[sender.other() as usize];
+            let peer = &mut self.halves[sender.other()];
             self.peer_responds |= peer.highest_ack().is_some_and(|previous| previous != ack);
             analysis.ack = peer.on_ack(ack, time);
             self.has_overdue_ack |= analysis.ack.rtt_sample > Some(MAX_ACK_DELAY);
@@ -226,7 +226,7 @@ impl TcpTracker {
         if !is_opening || header.is_syn {
             return false;
         }
-        let after_syn = &self.halves[client as usize];
+        let after_syn = &self.halves[client];
         if sender == client {
             return header.is_rst && after_syn.exact_next_seq() != Some(header.seq);
         }
@@ -245,16 +245,16 @@ impl TcpTracker {
     fn is_accepted_after_reset(&self, header: &TcpHeader, sender: Side) -> bool {
         let is_syn_ack = header.is_syn && header.ack.is_some() && !header.is_rst;
         let has_reset = self.has_stale_segment || self.completeness & seen::RST != 0;
-        is_syn_ack && has_reset && !self.sides[sender.other() as usize].has_acknowledged
+        is_syn_ack && has_reset && !self.sides[sender.other()].has_acknowledged
     }
 
     /// Forgets everything but the SYN of the client.
     fn restart_handshake(&mut self, server: Side) {
         self.completeness &= seen::SYN;
         self.has_stale_segment = false;
-        self.sides[server as usize] = SideState::default();
-        self.halves[server as usize] = HalfStream::default();
-        self.sent[server as usize] = SentPayload::default();
+        self.sides[server] = SideState::default();
+        self.halves[server] = HalfStream::default();
+        self.sent[server] = SentPayload::default();
     }
 
     /// Processes new data on a connection that has had an RST. Returns whether it proves that both ends have ignored
@@ -262,8 +262,8 @@ impl TcpTracker {
     ///
     /// Data may cross an RST, so the proof is data in response to other data that followed the RST.
     fn on_data_after_reset(&mut self, header: &TcpHeader, sender: Side) -> bool {
-        self.sides[sender as usize].data_after_reset.get_or_insert(header.seq);
-        let of_peer = self.sides[sender.other() as usize].data_after_reset;
+        self.sides[sender].data_after_reset.get_or_insert(header.seq);
+        let of_peer = self.sides[sender.other()].data_after_reset;
         let is_response = header
             .ack
             .zip(of_peer)
@@ -276,23 +276,23 @@ impl TcpTracker {
     }
 
     /// The sequence number that each side has to send next, if that is known.
-    pub fn next_seqs(&self) -> [Option<u32>; 2] {
+    pub fn next_seqs(&self) -> BySide<Option<u32>> {
         self.halves.each_ref().map(HalfStream::exact_next_seq)
     }
 
     /// Only counts the bytes of a segment, so that tracking can resume at any time. Returns `None` and does nothing unless
     /// the segment is the next one on a connection that has had data.
     pub(super) fn skip(&mut self, header: &TcpHeader, sender: Side, time: Timestamp) -> Option<SeqAnalysis> {
-        let half = &mut self.halves[sender as usize];
+        let half = &mut self.halves[sender];
         if self.completeness & seen::DATA == 0 || !header.continues_at(half.exact_next_seq()) {
             return None;
         }
         let ack = header.ack?;
         let payload = half.skip(header.payload_range());
-        self.sent[sender as usize].add(header, &payload, time);
+        self.sent[sender].add(header, &payload, time);
         Some(SeqAnalysis {
             payload,
-            ack: self.halves[sender.other() as usize].on_ack(ack, time),
+            ack: self.halves[sender.other()].on_ack(ack, time),
             ..SeqAnalysis::default()
         })
     }
@@ -309,8 +309,8 @@ impl TcpTracker {
             WindowScale::Shift(shift) => shift.min(MAX_SHIFT),
             WindowScale::Unknown => MAX_SHIFT,
         };
-        let window = i64::from(self.sides[sender.other() as usize].max_window) << shift;
-        let in_flight = self.halves[sender as usize].bytes_unacknowledged().unwrap_or(0);
+        let window = i64::from(self.sides[sender.other()].max_window) << shift;
+        let in_flight = self.halves[sender].bytes_unacknowledged().unwrap_or(0);
         let distance = i64::from(seq_distance(seq, ack));
         // An RST may repeat the number of its sender's FIN.
         distance < -1 || distance > i64::from(in_flight) + window
@@ -319,7 +319,7 @@ impl TcpTracker {
     /// Records the sender's clock. Returns whether it had already reached that value.
     fn update_tsval(&mut self, header: &TcpHeader, sender: Side) -> bool {
         let Some(tsval) = header.tsval else { return false };
-        let newest = &mut self.sides[sender as usize].newest_tsval;
+        let newest = &mut self.sides[sender].newest_tsval;
         let is_behind = newest.is_some_and(|newest| seq_distance(tsval, newest) <= 0);
         if !is_behind {
             *newest = Some(tsval);
@@ -328,7 +328,7 @@ impl TcpTracker {
     }
 
     fn update_sender(&mut self, header: &TcpHeader, sender: Side) {
-        let side = &mut self.sides[sender as usize];
+        let side = &mut self.sides[sender];
         let first_ip_id = *side.first_ip_id.get_or_insert(header.ip_id);
         side.has_ip_ids |= header.ip_id != first_ip_id;
         side.max_window = side.max_window.max(header.window);
@@ -341,7 +341,7 @@ impl TcpTracker {
         self.client = Some(if header.ack.is_some() { sender.other() } else { sender });
         // The SYN may be missing from the capture, or come after its SYN-ACK.
         if let Some(ack) = header.ack {
-            let client = &mut self.sides[sender.other() as usize];
+            let client = &mut self.sides[sender.other()];
             client.initial_seq.get_or_insert(ack.wrapping_sub(1));
         }
     }
@@ -360,7 +360,7 @@ impl TcpTracker {
         }
         if header.is_rst {
             flags |= seen::RST;
-            for side in &mut self.sides {
+            for side in self.sides.iter_mut() {
                 side.data_after_reset = None;
             }
         }
@@ -396,7 +396,7 @@ impl TcpTracker {
 
         let is_from_client = self.client == Some(sender);
         let is_retransmission = matches!(payload, PayloadKind::Repeated | PayloadKind::PartlyNew);
-        let is_lost = is_retransmission && self.halves[sender as usize].lost_segment_size() > 0;
+        let is_lost = is_retransmission && self.halves[sender].lost_segment_size() > 0;
         let may_be_client = is_from_client || self.client.is_none();
         if is_lost && may_be_client && self.completeness == flags_before {
             return Some(TcpEvent::DataRetransmitted);
@@ -407,7 +407,7 @@ impl TcpTracker {
     /// Whether a retransmission would have another header than this segment: it has the sender's clock, or an IPv4
     /// identification that the sender counts up.
     pub(super) fn is_header_unique(&self, header: &TcpHeader, sender: Side) -> bool {
-        header.tsval.is_some() || (header.ip_id != 0 && self.sides[sender as usize].has_ip_ids)
+        header.tsval.is_some() || (header.ip_id != 0 && self.sides[sender].has_ip_ids)
     }
 
     /// Whether the SYN or the SYN-ACK was captured.
@@ -417,18 +417,18 @@ impl TcpTracker {
 
     /// The sequence number of a side's first byte. Returns `None` if the handshake was not captured.
     pub fn first_byte(&self, side: Side) -> Option<u32> {
-        let initial_seq = self.sides[side as usize].initial_seq?;
+        let initial_seq = self.sides[side].initial_seq?;
         Some(initial_seq.wrapping_add(1))
     }
 
     /// The highest acknowledgment number for the data of `sender`, if any was captured.
-    pub const fn ack_for(&self, sender: Side) -> Option<u32> {
-        self.halves[sender as usize].highest_ack()
+    pub fn ack_for(&self, sender: Side) -> Option<u32> {
+        self.halves[sender].highest_ack()
     }
 
     /// The number of bytes of `sender` that its peer has not acknowledged. `None` unless both sides were captured.
     pub fn unacknowledged(&self, sender: Side) -> Option<u32> {
-        self.halves[sender as usize].bytes_unacknowledged()
+        self.halves[sender].bytes_unacknowledged()
     }
 
     /// The scale of the windows that a side advertises. Windows are only scaled if both sides offer it.
@@ -436,22 +436,22 @@ impl TcpTracker {
         if self.sides.iter().any(|side| side.scale == WindowScale::Off) {
             return WindowScale::Off;
         }
-        self.sides[side as usize].scale
+        self.sides[side].scale
     }
 
     /// The parts of the connection that the capture lacks so far.
     pub(crate) fn gaps(&self) -> StreamGaps {
-        let [half_a, half_b] = &self.halves;
+        let BySide([half_a, half_b]) = &self.halves;
         StreamGaps {
             missing_places: half_a.missing_places().saturating_add(half_b.missing_places()),
-            captured_sides: [half_a.is_captured(), half_b.is_captured()],
+            captured_sides: BySide([half_a.is_captured(), half_b.is_captured()]),
             peer_responds: self.peer_responds,
         }
     }
 
     /// Frees unused capacity.
     pub(super) fn shrink(&mut self) {
-        for half in &mut self.halves {
+        for half in self.halves.iter_mut() {
             half.shrink();
         }
     }

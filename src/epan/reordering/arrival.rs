@@ -28,7 +28,7 @@ impl Arrival<'_> {
     pub(super) fn missed_sequence(&self) -> Option<u32> {
         let sender = self.tracked.sender;
         let end = self.header.payload_range().end;
-        let is_newest = self.stream.tcp.next_seqs()[sender as usize] == Some(end);
+        let is_newest = self.stream.tcp.next_seqs()[sender] == Some(end);
         // Without ACKs, nothing would show that only the capture lacks the bytes.
         let can_wait = self.stream.tcp.ack_for(sender).is_some() || self.expects_retransmission();
         if !is_newest || !can_wait || self.is_unreadable() {
@@ -99,7 +99,7 @@ impl Arrival<'_> {
             if let (Some(id), true) = (self.stream.connection, may_overtake) {
                 let connection = analysis.state().connection(id);
                 if let Some(offset) = self.overtaking_offset(chunk, connection) {
-                    let framer = connection.transport.flows[sender as usize];
+                    let framer = connection.transport.flows[sender];
                     direction.overtake(chunk.sequence.wrapping_add(offset), framer);
                 }
             }

@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 
 use foldhash::HashMap;
 use kraft_analysis::Analysis;
-use kraft_net::{Side, StreamChunk, StreamKey, TcpHeader, TrackedSegment};
+use kraft_net::{BySide, Side, StreamChunk, StreamKey, TcpHeader, TrackedSegment};
 use kraft_protocol::util::ConnectionId;
 
 use self::arrival::Arrival;
@@ -41,7 +41,7 @@ struct DisorderedStream {
     /// The index of the TCP connection. Its ports may be reused.
     index: u32,
     /// Indexed by the sending [`Side`]. `None` while a direction is in order.
-    directions: [Option<DisorderedDirection>; 2],
+    directions: BySide<Option<DisorderedDirection>>,
     /// The copies of the client's segments, while the protocol of the connection is unknown.
     unrecognized: Option<DisorderedDirection>,
 }
@@ -127,7 +127,7 @@ impl Reordering {
             .map(|known| (known.directions, known.unrecognized))
             .unwrap_or_default();
         forget_settled(&mut directions, &arrival);
-        let own = &mut directions[tracked.sender as usize];
+        let own = &mut directions[tracked.sender];
         if own.is_none()
             && let Some(missed) = arrival.missed_sequence()
         {
@@ -160,7 +160,7 @@ impl Reordering {
     fn deliver(
         &mut self,
         key: StreamKey,
-        directions: &mut [Option<DisorderedDirection>; 2],
+        directions: &mut BySide<Option<DisorderedDirection>>,
         arrival: &Arrival,
         analysis: &Analysis,
     ) {
@@ -171,7 +171,7 @@ impl Reordering {
             sender: sender.other(),
             is_reversed: true,
         };
-        if let Some(peer) = &mut directions[sender.other() as usize] {
+        if let Some(peer) = &mut directions[sender.other()] {
             let ack = if arrival.header.is_rst {
                 Some(peer.end)
             } else {
@@ -183,7 +183,7 @@ impl Reordering {
         }
         writer.sender = sender;
         writer.is_reversed = false;
-        match (&mut directions[sender as usize], arrival.chunk) {
+        match (&mut directions[sender], arrival.chunk) {
             (Some(own), _) => arrival.add_to(own, analysis, &mut writer),
             // TCP would dissect the payload before the deliveries.
             (None, Some(chunk)) if !writer.deliveries.is_empty() && !arrival.tracked.is_repeated() => {
@@ -194,7 +194,7 @@ impl Reordering {
         }
 
         for delivery in &mut self.pending {
-            if let Some(direction) = &mut directions[delivery.sender as usize] {
+            if let Some(direction) = &mut directions[delivery.sender] {
                 delivery.frames = direction.take_frames(delivery);
             }
         }
@@ -228,7 +228,7 @@ impl Reordering {
         let state = analysis.state();
         let stream = state.connections.streams.get(self.streams.get(&current.key)?.index)?;
         let connection = state.connection(stream.connection?);
-        let rest = connection.transport.flows[current.sender as usize].partial_pdu_rest();
+        let rest = connection.transport.flows[current.sender].partial_pdu_rest();
         let is_continuation = |joined: &Delivery, next: &Delivery| match rest {
             Some(rest) => joined.length.saturating_add(next.length) <= rest,
             None => [joined, next]
@@ -257,15 +257,15 @@ impl Reordering {
         let end = delivery.run_end?;
         let stream = self.streams.get_mut(&delivery.key)?;
         let connection = analysis.state().connections.streams.get(stream.index)?.connection?;
-        let direction = stream.directions[delivery.sender as usize].as_mut()?;
+        let direction = stream.directions[delivery.sender].as_mut()?;
         let run = direction.overtaken.iter_mut().find(|run| run.end == end)?;
         Some((connection, delivery.sender, run))
     }
 }
 
 /// Drops the runs and directions that have no open hole. This waits for the next segment, because deliveries need their runs.
-fn forget_settled(directions: &mut [Option<DisorderedDirection>; 2], arrival: &Arrival) {
-    for (side, slot) in [Side::A, Side::B].into_iter().zip(directions) {
+fn forget_settled(directions: &mut BySide<Option<DisorderedDirection>>, arrival: &Arrival) {
+    for (side, slot) in [Side::A, Side::B].into_iter().zip(directions.iter_mut()) {
         let Some(direction) = slot else { continue };
         // The bytes of a hole may be captured after their acknowledgment.
         if side == arrival.tracked.sender && arrival.tracked.analysis.payload.is_out_of_order() {

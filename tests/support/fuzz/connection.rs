@@ -5,7 +5,7 @@
 //! `src/epan/c/shim.c`): it reassembles PDUs that span several segments.
 
 use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
-use kraft_net::{Segment, SenderRole, SeqRange, Side, is_kafka_connection};
+use kraft_net::{BySide, Segment, SenderRole, SeqRange, Side, is_kafka_connection};
 use kraft_protocol::bytes::{FieldValue, Tape, TapeEvent};
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
@@ -109,7 +109,10 @@ struct Capture {
 pub fn run(input: &[u8], should_render: bool) {
     let mut analysis = Analysis::default();
     let connections = [1, 2].map(|host| {
-        state_mut(&mut analysis).add_connection(Some([([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 9], 9093).into()]))
+        state_mut(&mut analysis).add_connection(Some(BySide([
+            ([10, 0, 0, host], 40_000).into(),
+            ([10, 0, 0, 9], 9093).into(),
+        ])))
     });
     let tape = Tape::new();
     let flows = Default::default();

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use kraft_analysis::Analysis;
-use kraft_net::{Side, StreamGaps, TcpEvent, TcpFrame, seen};
+use kraft_net::{BySide, Side, StreamGaps, TcpEvent, TcpFrame, seen};
 use kraft_protocol::util::{FrameRef, Timestamp};
 use kraft_state::SaslTurn;
 
@@ -47,7 +47,7 @@ pub struct OneClient {
     /// Whose turn it is in the SASL exchange of the next connections, if they have one.
     pub sasl_turn: Option<SaslTurn>,
     /// The bytes that the server and the client have sent, unless only the client has sent some.
-    pub sent: Option<[u32; 2]>,
+    pub sent: Option<BySide<u32>>,
 }
 
 impl OneClient {
@@ -62,7 +62,7 @@ impl OneClient {
     pub fn awaiting_voter(mut self) -> OneClient {
         let state = state_mut(&mut self.analysis);
         let connection = state.add_connection(Some(socket_addresses(FIRST)));
-        state.relate_hosts(socket_addresses(FIRST).map(|address| state.names.endpoint(address)));
+        state.relate_hosts(*socket_addresses(FIRST).map(|address| state.names.endpoint(address)));
         state.cluster.quorums.get_or_insert(state.cluster_of_log(connection));
         self
     }
@@ -79,7 +79,7 @@ impl OneClient {
     pub fn record_response(&mut self, server: &str) {
         let now = self.now().time;
         let state = state_mut(&mut self.analysis);
-        let [server, client] = socket_addresses(server).map(|address| state.names.endpoint(address));
+        let BySide([server, client]) = socket_addresses(server).map(|address| state.names.endpoint(address));
         state.relate_hosts([client, server]);
         state.record_first_response(server, true);
         state.record_controller_response(server, now);
@@ -112,15 +112,15 @@ impl OneClient {
                 addresses: endpoints,
                 is_tls: self.is_tls,
                 has_proxy_header: false,
-                sent: self.sent.unwrap_or([0, 100]).map(Some),
-                unacknowledged: [None; 2],
-                lost_segment_size: [0; 2],
+                sent: self.sent.unwrap_or(BySide([0, 100])).map(Some),
+                unacknowledged: BySide::both(None),
+                lost_segment_size: BySide::both(0),
                 syns: 1,
                 translated_server: None,
                 sidecar: None,
                 follows_gap: false,
                 gaps: StreamGaps {
-                    captured_sides: [true; 2],
+                    captured_sides: BySide::both(true),
                     ..StreamGaps::default()
                 },
             };
@@ -159,6 +159,6 @@ impl OneClient {
     }
 }
 
-fn socket_addresses(server: &str) -> [SocketAddr; 2] {
-    [server, "10.0.0.9:40000"].map(|end| end.parse().expect("the address should be valid"))
+fn socket_addresses(server: &str) -> BySide<SocketAddr> {
+    BySide([server, "10.0.0.9:40000"]).map(|end| end.parse().expect("the address should be valid"))
 }

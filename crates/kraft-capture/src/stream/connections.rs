@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use foldhash::{HashMap, HashSet};
 use kraft_analysis::Analysis;
 use kraft_net::tls::{starts_with_application_data, starts_with_client_hello, starts_with_record};
-use kraft_net::{OwnedChunk, Route, Side, StreamChunk, TcpHeader, is_request_fragment, proxy};
+use kraft_net::{BySide, OwnedChunk, Route, Side, StreamChunk, TcpHeader, is_request_fragment, proxy};
 use kraft_protocol::util::{ConnectionId, FrameRef, TimeDelta, Timestamp, limits};
 
 use super::dissector::StreamDissector;
@@ -104,12 +104,11 @@ impl StreamTable {
             return;
         }
 
-        let sides = [Side::A, Side::B];
         let position = StreamPosition {
             index: tracked.stream,
             route,
-            first_bytes: sides.map(|side| tcp_stream.tcp.first_byte(side)),
-            acks: sides.map(|side| tcp_stream.tcp.ack_for(side)),
+            first_bytes: BySide::from_fn(|side| tcp_stream.tcp.first_byte(side)),
+            acks: BySide::from_fn(|side| tcp_stream.tcp.ack_for(side)),
         };
         stream.last_frame = frame;
         stream.on_segment(header, payload_of(header, captured, frame), &position, sink);
@@ -251,9 +250,9 @@ struct StreamPosition {
     /// The addresses and the sender of the segment.
     route: Route,
     /// The sequence number of each side's first byte. `None` if its SYN was not captured.
-    first_bytes: [Option<u32>; 2],
+    first_bytes: BySide<Option<u32>>,
     /// The highest acknowledgment number for each side's data.
-    acks: [Option<u32>; 2],
+    acks: BySide<Option<u32>>,
 }
 
 /// The payload of a TCP connection of any protocol.
@@ -268,7 +267,7 @@ struct StreamPayload {
     /// Until there is a dissector: the segments that overtook the first segment of their sender.
     out_of_order_segments: Vec<(Side, OwnedChunk)>,
     /// Whether data of a side was left undissected, so that a dissector must not wait for its first byte.
-    has_skipped: [bool; 2],
+    has_skipped: BySide<bool>,
     /// Until there is a dissector: the last bytes of a side, if they may be the start of a request.
     fragment: Option<Box<(Side, OwnedChunk)>>,
 }
@@ -280,7 +279,7 @@ impl StreamPayload {
             points: PointSet::default(),
             dissector: None,
             out_of_order_segments: Vec::new(),
-            has_skipped: [false; 2],
+            has_skipped: BySide::both(false),
             fragment: None,
         }
     }
@@ -324,14 +323,9 @@ impl StreamPayload {
 
         let Some(chunk) = payload else { return };
         for (early_sender, segment) in std::mem::take(&mut self.out_of_order_segments) {
-            dissector.add(
-                segment.chunk(),
-                early_sender,
-                position.acks[early_sender as usize],
-                sink,
-            );
+            dissector.add(segment.chunk(), early_sender, position.acks[early_sender], sink);
         }
-        dissector.add(chunk, sender, position.acks[sender as usize], sink);
+        dissector.add(chunk, sender, position.acks[sender], sink);
     }
 
     /// Starts a dissector if a chunk is recognized. If that needed the fragment before it, returns the two as one chunk.
@@ -368,10 +362,10 @@ impl StreamPayload {
 
     /// The sequence number at which dissection of a side has to start. Returns `None` if it starts with the next segment.
     fn first_byte(&self, side: Side, position: &StreamPosition) -> Option<u32> {
-        if self.has_skipped[side as usize] {
+        if self.has_skipped[side] {
             return None;
         }
-        position.first_bytes[side as usize]
+        position.first_bytes[side]
     }
 
     /// Handles payload that was not recognized. If it has overtaken the first segment, it is kept, because the first
@@ -386,7 +380,7 @@ impl StreamPayload {
         } else {
             self.out_of_order_segments
                 .retain(|(early_sender, _)| *early_sender != sender);
-            self.has_skipped[sender as usize] = true;
+            self.has_skipped[sender] = true;
         }
     }
 
@@ -402,7 +396,11 @@ impl StreamPayload {
             ..
         } = sink;
         let ports = &analysis.state().capture.ports;
-        let candidates = [route.server_port, Some(route.ports[0]), Some(route.ports[1])];
+        let candidates = [
+            route.server_port,
+            Some(route.ports[Side::A]),
+            Some(route.ports[Side::B]),
+        ];
         let server_port = candidates
             .into_iter()
             .flatten()
@@ -421,7 +419,7 @@ impl StreamPayload {
         } else {
             return None;
         };
-        let first_seqs = [Side::A, Side::B].map(|side| self.first_byte(side, position));
+        let first_seqs = BySide::from_fn(|side| self.first_byte(side, position));
         Some(StreamDissector::new(
             position.index,
             route,
@@ -463,7 +461,9 @@ fn starts_tls(captured: &[u8]) -> bool {
 }
 
 fn describe_segment(header: &TcpHeader, stream: u32, route: Route) -> FrameContent {
-    let server_port = route.server_port.unwrap_or(route.ports[0].min(route.ports[1]));
+    let server_port = route
+        .server_port
+        .unwrap_or(route.ports[Side::A].min(route.ports[Side::B]));
     let (client, server) = if header.destination.port() == server_port {
         (header.source, header.destination)
     } else {

@@ -1,7 +1,7 @@
 //! Keeps the buffers of one connection, through which its segments reach the splitter in order.
 
 use kraft_analysis::Analysis;
-use kraft_net::{ReorderBuffer, Route, Side, StreamChunk};
+use kraft_net::{BySide, ReorderBuffer, Route, Side, StreamChunk};
 use kraft_protocol::util::ConnectionId;
 
 use super::reassembly::Reassembler;
@@ -22,7 +22,7 @@ struct DirectionBuffers {
 pub(crate) struct StreamDissector {
     state: StreamState,
     /// Indexed by the sending [`Side`].
-    directions: [DirectionBuffers; 2],
+    directions: BySide<DirectionBuffers>,
 }
 
 impl StreamDissector {
@@ -32,7 +32,7 @@ impl StreamDissector {
         index: u32,
         route: Route,
         dissect_as: DissectAs,
-        first_seqs: [Option<u32>; 2],
+        first_seqs: BySide<Option<u32>>,
         analysis: &mut Analysis,
     ) -> StreamDissector {
         let connection = (dissect_as != DissectAs::UnknownTls).then(|| analysis.add_connection(&route));
@@ -125,7 +125,7 @@ impl StreamDissector {
     }
 
     fn reassemblers(&mut self) -> impl Iterator<Item = &mut Reassembler> {
-        let of_plaintext = self.state.tls.iter_mut().flat_map(|tls| &mut tls.reassemblers);
+        let of_plaintext = self.state.tls.iter_mut().flat_map(|tls| tls.reassemblers.iter_mut());
         self.directions
             .iter_mut()
             .map(|buffers| &mut buffers.reassembler)
@@ -158,6 +158,6 @@ impl StreamDissector {
             sender,
             sink,
         };
-        (&mut self.directions[sender as usize], splitter)
+        (&mut self.directions[sender], splitter)
     }
 }

@@ -181,7 +181,7 @@ impl PduSplitter<'_, '_> {
         let server = match self.stream.dissect_as {
             DissectAs::KafkaByPort(port) => [sender.other(), sender]
                 .into_iter()
-                .find(|side| self.stream.route.ports[*side as usize] == port),
+                .find(|side| self.stream.route.ports[*side] == port),
             DissectAs::Tls => analysis.state().connection(connection).expected_client.map(Side::other),
             _ => None,
         };
@@ -307,11 +307,11 @@ impl PduSplitter<'_, '_> {
             }
         }
         if let Some(data) = data {
-            let mut reassembler = std::mem::take(&mut tls.reassemblers[self.sender as usize]);
+            let mut reassembler = std::mem::take(&mut tls.reassemblers[self.sender]);
             if reassembler.add(data, &mut |chunk| self.split_plaintext(chunk, tls)) {
                 self.count_evicted_message();
             }
-            tls.reassemblers[self.sender as usize] = reassembler;
+            tls.reassemblers[self.sender] = reassembler;
             if let (Some(id), DissectAs::Tls) = (self.stream.connection, self.stream.dissect_as) {
                 self.sink.analysis.on_decrypted(id, self.sender, data.length);
             }
@@ -355,9 +355,7 @@ impl PduSplitter<'_, '_> {
         let connection = self.sink.analysis.state().connection(id);
         let transport = &connection.transport;
         let is_start_of_client = !transport.gaps.lacks_start && connection.expected_client == Some(self.sender);
-        if is_start_of_client
-            && transport.flows[self.sender as usize].starts_with_other_protocol(&chunk.to_segment(), true)
-        {
+        if is_start_of_client && transport.flows[self.sender].starts_with_other_protocol(&chunk.to_segment(), true) {
             self.skip_plaintext(chunk);
             self.release_tls(chunk);
             return None;

@@ -365,7 +365,7 @@ impl<'a> EventContext<'a> {
 
     /// Whether the client has sent something, and the server nothing. A FIN counts as one byte.
     pub fn is_unanswered(&self) -> bool {
-        let has_spoken = |side: Side| Some(self.tcp?.sent[side as usize]? > 1);
+        let has_spoken = |side: Side| Some(self.tcp?.sent[side]? > 1);
         has_spoken(self.side) == Some(true) && has_spoken(self.side.other()) == Some(false)
     }
 

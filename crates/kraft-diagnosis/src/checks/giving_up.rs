@@ -42,7 +42,7 @@ impl<'a> ClientSuccesses<'a> {
             }
         }
         let open = state.connections().filter(|connection| !connection.is_closed());
-        let connected_hosts = open.map(|connection| connection.endpoints[connection.likely_client() as usize].host);
+        let connected_hosts = open.map(|connection| connection.endpoints[connection.likely_client()].host);
         let connected_hosts: HashSet<Name> = connected_hosts.collect();
         let successful = &served_hosts | &connected_hosts;
         let mut successful_kinds: HashSet<_> = successful
@@ -214,9 +214,8 @@ fn connecting_hosts(state: &State) -> HashSet<Name> {
             .connection
             .is_some_and(|id| state.connection(id).client.is_some());
         let is_new = state.now - stream.last_frame.time < MIN_SUSTAINED_TIME;
-        if is_new && !has_failed && !has_request && state.may_be_kafka_server(stream.addresses[client.other() as usize])
-        {
-            hosts.extend(state.names.known_host(stream.addresses[client as usize].ip()));
+        if is_new && !has_failed && !has_request && state.may_be_kafka_server(stream.addresses[client.other()]) {
+            hosts.extend(state.names.known_host(stream.addresses[client].ip()));
         }
     }
     hosts

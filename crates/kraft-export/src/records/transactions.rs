@@ -203,7 +203,7 @@ impl TransactionLog {
             return;
         }
         let transaction = Transaction {
-            host: state.connection(pdu.connection).endpoints[pdu.sender as usize].host,
+            host: state.connection(pdu.connection).endpoints[pdu.sender].host,
             last_write: pdu.frame,
             has_own_epoch: version >= FIRST_VERSION_WITH_OWN_EPOCH,
             is_coordinator_captured: self.coordinated.get(&write.producer_id).is_some(),

@@ -143,7 +143,7 @@ impl RecordMessage<'_> {
         let connection = state.connection(self.pdu.connection);
         let client_id = connection.client_id(self.dissection.request.unwrap_or(self.id));
         let client_side = self.dissection.client_side(self.pdu.sender);
-        let server = connection.endpoints[client_side.other() as usize];
+        let server = connection.endpoints[client_side.other()];
         let advertised = state.advertiser_of(server);
         let mut transfer = Transfer {
             pdu: self.id,
@@ -152,7 +152,7 @@ impl RecordMessage<'_> {
             time: self.pdu.frame.time,
             direction: self.direction,
             client_id: client_id.filter(|id| id.is_known()).map(|id| state.names.bytes(id)),
-            client_address: state.names.socket_address(connection.endpoints[client_side as usize]),
+            client_address: state.names.socket_address(connection.endpoints[client_side]),
             transactional_id: self.transactional_id(),
             write: TransactionalWrite::of(self.body, self.pdu.frame.frame),
             transaction: None,

@@ -15,7 +15,7 @@ use super::hello::{offers_other_protocol, selected_version, server_name};
 use super::message::{HandshakeReader, MessageHeader, handshake_type};
 use super::record::{TlsRecord, content_type};
 use super::session::TlsSession;
-use crate::recognize::Side;
+use crate::side::{BySide, Side};
 use crate::thresholds::{LATE_RESPONSE, SHORTEST_CONNECT_TIMEOUT};
 
 /// The client's Certificate message. In TLS 1.3 it is inferred from the length of the client's first encrypted record.
@@ -40,10 +40,10 @@ pub(super) struct TlsHandshake {
     /// Whether the server has selected TLS 1.3.
     is_tls_1_3: bool,
     /// Whether a side has switched to encryption, up to TLS 1.2.
-    is_encrypting: [bool; 2],
-    has_finished: [bool; 2],
+    is_encrypting: BySide<bool>,
+    has_finished: BySide<bool>,
     /// The certificates that were sent in plaintext.
-    certificates: [Option<Certificate>; 2],
+    certificates: BySide<Option<Certificate>>,
     client_certificate: ClientCertificate,
     /// Whether the server has sent a certificate. It sends none if a session is resumed.
     has_server_certificate: bool,
@@ -54,7 +54,7 @@ pub(super) struct TlsHandshake {
     /// Whether the server's only record after the client's Certificate message may be an encrypted alert.
     server_may_have_alerted: bool,
     /// The number of bytes of a handshake message that continue in the next record.
-    pub(super) pending_bytes: [usize; 2],
+    pub(super) pending_bytes: BySide<usize>,
     /// The time of the last record that was no alert.
     advanced_at: Timestamp,
 }
@@ -66,15 +66,15 @@ impl TlsHandshake {
             host: None,
             is_other_protocol: false,
             is_tls_1_3: false,
-            is_encrypting: [false; 2],
-            has_finished: [false; 2],
-            certificates: [None, None],
+            is_encrypting: BySide::both(false),
+            has_finished: BySide::both(false),
+            certificates: BySide::default(),
             client_certificate: ClientCertificate::Nothing,
             has_server_certificate: false,
             has_encrypted_server_record: false,
             alerted_by: None,
             server_may_have_alerted: false,
-            pending_bytes: [0; 2],
+            pending_bytes: BySide::both(0),
             advanced_at: now,
         }
     }
@@ -82,7 +82,6 @@ impl TlsHandshake {
     /// Processes a record. Returns the outcome of the handshake, if the record shows it.
     pub(super) fn on_record(&mut self, sender: Side, record: &TlsRecord) -> Option<TlsEvent> {
         let from_client = sender == self.client;
-        let side = sender as usize;
         if record.content_type == content_type::ALERT || record.looks_like_alert() {
             self.alerted_by.get_or_insert(sender);
         } else if self.alerted_by == Some(sender) {
@@ -94,13 +93,13 @@ impl TlsHandshake {
             content_type::APPLICATION_DATA if from_client => self.on_encrypted_client_record(record),
             content_type::APPLICATION_DATA => self.on_encrypted_server_record(record),
             content_type::CHANGE_CIPHER_SPEC => {
-                self.is_encrypting[side] = !self.is_tls_1_3;
+                self.is_encrypting[sender] = !self.is_tls_1_3;
                 None
             }
-            content_type::ALERT if !self.is_encrypting[side] => self.on_plaintext_alert(sender, record),
-            content_type::HANDSHAKE if self.is_encrypting[side] => {
-                self.has_finished[side] = true;
-                if self.has_finished == [true; 2] {
+            content_type::ALERT if !self.is_encrypting[sender] => self.on_plaintext_alert(sender, record),
+            content_type::HANDSHAKE if self.is_encrypting[sender] => {
+                self.has_finished[sender] = true;
+                if self.has_finished == BySide::both(true) {
                     Some(TlsEvent::Established)
                 } else {
                     None
@@ -196,7 +195,7 @@ impl TlsHandshake {
         }
 
         let follows_certificate = if by_client {
-            self.has_server_certificate && !self.has_finished[self.client as usize]
+            self.has_server_certificate && !self.has_finished[self.client]
         } else {
             has_client_certificate
         };
@@ -212,12 +211,12 @@ impl TlsHandshake {
     }
 
     /// Whether the next message is known to be the server's.
-    const fn awaits_server(&self) -> bool {
+    fn awaits_server(&self) -> bool {
         if self.is_tls_1_3 {
             return !self.has_encrypted_server_record;
         }
-        let is_clients_turn = self.has_server_certificate && !self.has_finished[self.client as usize];
-        !is_clients_turn && !self.has_finished[self.client.other() as usize]
+        let is_clients_turn = self.has_server_certificate && !self.has_finished[self.client];
+        !is_clients_turn && !self.has_finished[self.client.other()]
     }
 
     /// Sets the cause of an abandoned handshake, if the client was waiting for the server or got a late ServerHello.
@@ -262,8 +261,8 @@ impl TlsHandshake {
 
     fn fail(&mut self, cause: TlsFailureCause, ended_by: Side, alert: Option<u8>) -> TlsEvent {
         let certificate = match cause {
-            TlsFailureCause::ServerCertificate => self.certificates[self.client.other() as usize].take(),
-            TlsFailureCause::ClientCertificate => self.certificates[self.client as usize].take(),
+            TlsFailureCause::ServerCertificate => self.certificates[self.client.other()].take(),
+            TlsFailureCause::ClientCertificate => self.certificates[self.client].take(),
             _ => None,
         };
         TlsEvent::Failed(TlsFailure {
@@ -278,9 +277,8 @@ impl TlsHandshake {
     /// Processes the handshake messages that start in a record.
     fn on_plaintext_handshake(&mut self, sender: Side, record: &TlsRecord) {
         // Skip the rest of a message that started in an earlier record.
-        let side = sender as usize;
-        let skipped = self.pending_bytes[side].min(record.length);
-        self.pending_bytes[side] -= skipped;
+        let skipped = self.pending_bytes[sender].min(record.length);
+        self.pending_bytes[sender] -= skipped;
         let mut bytes = record.body.get(skipped..).unwrap_or_default();
         let mut remaining = record.length - skipped;
 
@@ -290,7 +288,7 @@ impl TlsHandshake {
             bytes = rest;
             self.on_message(sender, message_type, &message[MessageHeader::LENGTH..]);
             if length > remaining {
-                self.pending_bytes[side] = length - remaining;
+                self.pending_bytes[sender] = length - remaining;
                 return;
             }
             remaining -= length;
@@ -323,7 +321,7 @@ impl TlsHandshake {
                 } else {
                     self.has_server_certificate = true;
                 }
-                self.certificates[sender as usize] = reader.vector(3).and_then(Certificate::parse);
+                self.certificates[sender] = reader.vector(3).and_then(Certificate::parse);
             }
             _ => {}
         }

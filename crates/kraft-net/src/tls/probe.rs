@@ -7,7 +7,7 @@ use super::event::TlsEvent;
 use super::reader::TlsReader;
 use super::record::{record_length, starts_with_record};
 use crate::framing::{MAX_SIZE, PduLength, Segment};
-use crate::recognize::Side;
+use crate::side::{BySide, Side};
 use crate::tcp::TcpHeader;
 
 /// Reads TLS records from TCP segments that are complete and in order. Arrays are indexed by the sending [`Side`].
@@ -16,21 +16,21 @@ pub struct TlsProbe {
     /// The reader of the complete records.
     pub reader: TlsReader,
     /// The sequence number of the next byte.
-    next_seq: [Option<u32>; 2],
+    next_seq: BySide<Option<u32>>,
     /// The start of a record that continues in the next segment.
-    partial: [Vec<u8>; 2],
+    partial: BySide<Vec<u8>>,
 }
 
 impl TlsProbe {
     /// Whether a segment continues the bytes of its sender.
     pub fn is_next(&self, header: &TcpHeader, sender: Side) -> bool {
-        self.next_seq[sender as usize].is_none_or(|next| next == header.payload_seq())
+        self.next_seq[sender].is_none_or(|next| next == header.payload_seq())
     }
 
     /// Reads the payload of the next segment. Returns the event that it causes, if any.
     pub fn read(&mut self, header: &TcpHeader, payload: &[u8], sender: Side, now: Timestamp) -> Option<TlsEvent> {
-        self.next_seq[sender as usize] = Some(header.payload_range().end);
-        let partial = &mut self.partial[sender as usize];
+        self.next_seq[sender] = Some(header.payload_range().end);
+        let partial = &mut self.partial[sender];
         partial.extend_from_slice(payload);
         let event = self.reader.read(&whole_segment(partial), (sender, now), None, false);
         let rest = incomplete_record(partial);

@@ -8,7 +8,7 @@ use super::message::handshake_type;
 use super::record::{ALERT_LENGTH, JAVA_PADDING, TlsRecord, content_type};
 use super::session::TlsSession;
 use crate::framing::Segment;
-use crate::recognize::Side;
+use crate::side::Side;
 use crate::thresholds::LATE_RESPONSE;
 
 #[derive(Debug, Default)]
@@ -479,7 +479,7 @@ mod tests {
         for record in TlsRecord::iter(&segment(&split.concat())) {
             assert_eq!(handshake.on_record(CLIENT, &record), None);
         }
-        assert_eq!(handshake.pending_bytes, [0; 2]);
+        assert_eq!(*handshake.pending_bytes, [0; 2]);
     }
 
     #[test]

@@ -6,7 +6,7 @@
 
 use kraft_protocol::util::{TimeDelta, Timestamp};
 
-use crate::recognize::Side;
+use crate::side::Side;
 
 /// Kafka has requests and responses whose TLS record has at most this many bytes. HTTP messages are longer, unless they
 /// have hardly any headers.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use etherparse::{SlicedPacket, TransportSlice};
 use kraft_capture::{Reader, report_from};
+use kraft_net::BySide;
 use kraft_report::{NotReadReason, Report, Verdict};
 use kraft_testing::accidents::{addresses, later, on_two_interfaces, substance, translated};
 use kraft_testing::capture_writer::{CaptureWriter, End};
@@ -134,7 +135,7 @@ fn connections_with_the_same_sequence_numbers_do_not_show_two_clocks() {
 #[test]
 fn two_clocks_do_not_make_one_node_into_two() {
     let cluster = frames("captures/faults/failover-kafka-4.4.pcap");
-    let at_ports = |ports: [u16; 2]| -> Vec<Frame> {
+    let at_ports = |ports: BySide<u16>| -> Vec<Frame> {
         let has_port = |frame: &&Frame| {
             addresses(frame)
                 .into_iter()
@@ -144,8 +145,8 @@ fn two_clocks_do_not_make_one_node_into_two() {
         cluster.iter().filter(has_port).cloned().collect()
     };
     for millis in [2, 50, 1500] {
-        let other = later(&at_ports([9094, 9095]), Duration::from_millis(millis));
-        let report = report_of_files(&[("one", &at_ports([9093, 9095])), ("other", &other)]);
+        let other = later(&at_ports(BySide([9094, 9095])), Duration::from_millis(millis));
+        let report = report_of_files(&[("one", &at_ports(BySide([9093, 9095]))), ("other", &other)]);
         let mut entries = report.problems.iter().chain(&report.resolved);
         assert!(entries.all(|entry| !entry.rule.contains("duplicate")), "{report}");
     }

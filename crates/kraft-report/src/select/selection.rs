@@ -81,7 +81,7 @@ impl TappedPdu {
             connection: pdu.connection,
             client: connection.client_key(client_side, dissection.request.unwrap_or(id)),
             forwarded,
-            server: connection.endpoints[client_side.other() as usize],
+            server: connection.endpoints[client_side.other()],
             is_replica: connection.is_from_node_at(id),
             frame_ref: pdu.frame,
             timing,

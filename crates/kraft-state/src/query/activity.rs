@@ -69,7 +69,7 @@ impl State {
     /// an address, only the connections that have named the old cluster count for it. They are over, even if the capture
     /// has missed their close.
     fn cluster_of_connection(&self, connection: &Connection) -> ClusterConnection {
-        let server = connection.endpoints[connection.likely_client().other() as usize];
+        let server = connection.endpoints[connection.likely_client().other()];
         let key_of = |id| self.key_for_id(id, server.host);
         let named = connection
             .parties

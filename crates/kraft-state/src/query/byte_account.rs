@@ -43,7 +43,7 @@ impl State {
             sender,
             is_from_client: sender == client,
             read: connection
-                .map(|connection| connection.transport.read[sender as usize])
+                .map(|connection| connection.transport.read[sender])
                 .unwrap_or_default(),
             state: self,
         });
@@ -104,7 +104,7 @@ impl State {
         let mut candidates = [Side::B, Side::A]
             .into_iter()
             .filter(|side| initiator != Some(side.other()));
-        candidates.find(|client| self.expects_kafka_at(stream.addresses[client.other() as usize]))
+        candidates.find(|client| self.expects_kafka_at(stream.addresses[client.other()]))
     }
 
     /// Whether all traffic of a server should have been dissected.
@@ -151,7 +151,7 @@ impl State {
         else {
             return false;
         };
-        let from_server = &stream.tcp.sent[connection.likely_client().other() as usize];
+        let from_server = &stream.tcp.sent[connection.likely_client().other()];
         connection
             .usage
             .first_request_at
@@ -172,13 +172,13 @@ impl State {
         }
 
         let client = connection.likely_client();
-        let mut server = connection.endpoints[client.other() as usize];
+        let mut server = connection.endpoints[client.other()];
         let session = connection.undecrypted().filter(|session| session.may_hide_messages());
         if let Some(session) = session {
             server = self.server_by_sni(server, session);
         }
         let example = UnreadExample {
-            client: connection.endpoints[client as usize],
+            client: connection.endpoints[client],
             server,
             frame: None,
             api: None,
@@ -281,7 +281,7 @@ struct HalfAccount<'a> {
 impl HalfAccount<'_> {
     /// The number of bytes that were sent, but are in no category yet.
     fn unsettled(&self) -> u64 {
-        self.stream.tcp.sent[self.sender as usize]
+        self.stream.tcp.sent[self.sender]
             .bytes()
             .saturating_sub(self.read.settled)
     }
@@ -295,9 +295,9 @@ impl HalfAccount<'_> {
             taken
         };
 
-        let skipped = take(self.stream.skipped_plaintext[self.sender as usize].into());
+        let skipped = take(self.stream.skipped_plaintext[self.sender].into());
         let unidentified = take(self.read.unidentified.into());
-        account.decoded += take(self.stream.tcp.sent[self.sender as usize].proxy_header.into());
+        account.decoded += take(self.stream.tcp.sent[self.sender].proxy_header.into());
         account.cut_off += take(self.in_transit_at_start().into());
         if let Some(connection) = self.connection {
             let is_tls = connection.tls.is_decrypted || connection.tls.reader.has_started();
@@ -306,7 +306,7 @@ impl HalfAccount<'_> {
             } else {
                 self.stream.tcp.unacknowledged(self.sender)
             };
-            let partial = connection.transport.flows[self.sender as usize].partial_pdu_limit();
+            let partial = connection.transport.flows[self.sender].partial_pdu_limit();
             let unfinished = take(partial.max(unacknowledged).unwrap_or(0).into());
             self.add_unfinished(unfinished, connection, account);
             if is_tls {
@@ -321,7 +321,7 @@ impl HalfAccount<'_> {
         if self.stream.tcp.has_handshake() {
             return 0;
         }
-        let sent = &self.stream.tcp.sent[self.sender as usize];
+        let sent = &self.stream.tcp.sent[self.sender];
         // Bytes that arrived later than `TRANSIT` after the first byte only count as the tail of a slow message if a
         // message was recognized after them.
         let tail = match self.read.before_first_message {
@@ -344,7 +344,7 @@ impl HalfAccount<'_> {
         if bytes == 0 {
             return;
         }
-        let sent = &self.stream.tcp.sent[self.sender as usize];
+        let sent = &self.stream.tcp.sent[self.sender];
         let end = if connection.is_closed() {
             self.stream.last_frame.time
         } else {
@@ -375,7 +375,7 @@ impl HalfAccount<'_> {
         } else {
             self.sender.other()
         };
-        let endpoint = |side: Side| self.state.names.endpoint(self.stream.addresses[side as usize]);
+        let endpoint = |side: Side| self.state.names.endpoint(self.stream.addresses[side]);
         UnreadExample {
             client: endpoint(client),
             server: endpoint(client.other()),

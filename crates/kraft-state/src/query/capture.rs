@@ -124,8 +124,8 @@ impl LastTraffic {
             let (Some(side), Some(last)) = (connection.client, state.last_frame_of(connection)) else {
                 continue;
             };
-            let client = connection.endpoints[side as usize];
-            let server = connection.endpoints[side.other() as usize];
+            let client = connection.endpoints[side];
+            let server = connection.endpoints[side.other()];
             let of_hosts = traffic.between_hosts.entry((client.host, server.host));
             let of_server = traffic.by_server.entry(server);
             for time in [of_hosts.or_insert(last.time), of_server.or_insert(last.time)] {
@@ -170,7 +170,7 @@ impl CapturedPeers {
             if !connection.usage.is_served || connection.is_copy() {
                 continue;
             }
-            let host = connection.endpoints[connection.likely_client() as usize].host;
+            let host = connection.endpoints[connection.likely_client()].host;
             captured.servers.entry(host).or_default().insert(server);
             captured.peers.entry(host).or_default().insert(server.host);
             captured.peers.entry(server.host).or_default().insert(host);

@@ -164,7 +164,7 @@ impl State {
     /// the server. The name may be a placeholder.
     pub fn cluster_of_log(&self, connection: ConnectionId) -> Name {
         let connection = self.connection(connection);
-        let server = connection.endpoints[connection.likely_client().other() as usize];
+        let server = connection.endpoints[connection.likely_client().other()];
         let of_server = || self.cluster_name(self.cluster_at(server));
         connection.session.cluster.unwrap_or_else(of_server)
     }

@@ -39,10 +39,7 @@ impl State {
     pub fn surveyed_ends(&self, connection: &Connection) -> Option<ClientAndServer> {
         let stream = self.connections.streams.get(connection.transport.stream?)?;
         let client = stream.tcp.client?;
-        Some((
-            stream.addresses[client as usize].ip(),
-            stream.addresses[client.other() as usize],
-        ))
+        Some((stream.addresses[client].ip(), stream.addresses[client.other()]))
     }
 
     /// Whether the capture shows that an address is Kafka's: it has responded to a request, one was decrypted on its way there, or

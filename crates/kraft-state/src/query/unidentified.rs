@@ -147,7 +147,7 @@ fn broker_hosts(state: &State) -> HashSet<Name> {
     for connection in state.connections() {
         let Some(client) = connection.client else { continue };
         if connection.is_from_node() {
-            hosts.insert(connection.endpoints[client as usize].host);
+            hosts.insert(connection.endpoints[client].host);
         }
     }
     hosts

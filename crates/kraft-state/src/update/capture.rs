@@ -1,6 +1,6 @@
 //! Records the traffic that the capture lacks: its gaps, and the connections whose files have ended.
 
-use kraft_net::Side;
+use kraft_net::{BySide, Side};
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name};
 
 use crate::model::capture::unobserved::Unobserved;
@@ -15,7 +15,7 @@ impl State {
         if connection.is_copy() {
             return;
         }
-        let host = connection.endpoints[connection.likely_client() as usize].host;
+        let host = connection.endpoints[connection.likely_client()].host;
         let may_be_node = connection.client.is_none() || connection.is_from_node();
         let ends = connection.endpoints;
         self.record_gap_of_host(host, ends, may_be_node, at);
@@ -30,7 +30,7 @@ impl State {
         let Some(stream) = self.connections.streams.get(stream).filter(|stream| !stream.is_copy()) else {
             return;
         };
-        let server = stream.addresses[sender as usize];
+        let server = stream.addresses[sender];
         let is_unread = if let Some(id) = stream.connection {
             let connection = self.connection(id);
             let has_responses = connection.undecrypted().is_some_and(|session| session.responses > 0);
@@ -46,13 +46,13 @@ impl State {
             return;
         }
         let ends = stream.addresses.map(|address| self.names.endpoint(address));
-        let host = ends[sender.other() as usize].host;
+        let host = ends[sender.other()].host;
         if self.capture.gaps.decrypted_hosts.get(&host).is_some() {
             self.record_gap_of_host(host, ends, self.endpoints.servers.has_node(host), at);
         }
     }
 
-    fn record_gap_of_host(&mut self, host: Name, ends: [Endpoint; 2], may_be_node: bool, at: FrameRef) {
+    fn record_gap_of_host(&mut self, host: Name, ends: BySide<Endpoint>, may_be_node: bool, at: FrameRef) {
         if may_be_node {
             for end in ends {
                 let last = self.host_facts_mut(end.host).node_gap.get_or_insert(at);
@@ -77,7 +77,7 @@ impl State {
             // A client may be about to replace a connection that has just been closed.
             let is_in_use = !connection.is_closed() || end.time - last.time < STALE;
             if is_in_use && !connection.is_copy() {
-                let host = connection.endpoints[connection.likely_client() as usize].host;
+                let host = connection.endpoints[connection.likely_client()].host;
                 let earliest = unobserved.hosts.entry(host).or_insert(end.time);
                 *earliest = end.time.min(*earliest);
             }

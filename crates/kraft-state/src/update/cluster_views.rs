@@ -104,7 +104,7 @@ impl State {
         let (Some(side), Some(server)) = (connection.client, connection.server()) else {
             return;
         };
-        let sender = Senders::Host(connection.endpoints[side as usize].host);
+        let sender = Senders::Host(connection.endpoints[side].host);
         if !connection.parties.has_confirmed_cluster()
             && let Some(evidence) = self.find_cluster(connection.client_key(side, request), server)
         {

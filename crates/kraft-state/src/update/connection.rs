@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use kraft_net::Side;
 use kraft_net::tls::DecryptionStatus;
+use kraft_net::{BySide, Side};
 use kraft_protocol::util::{ConnectionId, Endpoint};
 
 use crate::facts::ClientKey;
@@ -15,14 +15,14 @@ use crate::state::State;
 
 impl State {
     /// Adds a connection between the addresses of sides A and B. `addresses` is `None` if the capture has no IP layer.
-    pub fn add_connection(&mut self, addresses: Option<[SocketAddr; 2]>) -> ConnectionId {
+    pub fn add_connection(&mut self, addresses: Option<BySide<SocketAddr>>) -> ConnectionId {
         self.cluster.activities.ends.take();
         let connection = match addresses {
-            Some([a, b]) => {
+            Some(BySide([a, b])) => {
                 let is_local = a.ip() == b.ip() || (a.ip().is_loopback() && b.ip().is_loopback());
-                Connection::new([self.names.endpoint(a), self.names.endpoint(b)], is_local)
+                Connection::new(BySide([self.names.endpoint(a), self.names.endpoint(b)]), is_local)
             }
-            None => Connection::new([Endpoint::UNKNOWN; 2], false),
+            None => Connection::new(BySide::both(Endpoint::UNKNOWN), false),
         };
         ConnectionId(self.connections.all.push(Box::new(connection)))
     }
@@ -76,7 +76,7 @@ impl State {
         if connection.balancer.is_some() || connection.usage.first_request_at.is_some() {
             return;
         }
-        let balancer = connection.endpoints[side as usize];
+        let balancer = connection.endpoints[side];
         let client = self.names.endpoint(client);
         if client.host == balancer.host || !client.host.is_known() {
             return;
@@ -84,7 +84,7 @@ impl State {
         self.connections.proxied_hosts.insert(client.host);
         let connection = self.connection_mut(id);
         connection.balancer = Some((side, balancer));
-        connection.endpoints[side as usize] = client;
+        connection.endpoints[side] = client;
     }
 
     /// Records that `length` bytes from `sender` were decrypted from TLS.
@@ -94,15 +94,15 @@ impl State {
         let is_first = !tls.has_plaintext(sender);
         tls.count_plaintext(sender, length);
         tls.is_decrypted = true;
-        tls.decryption[sender as usize] = DecryptionStatus::Working;
+        tls.decryption[sender] = DecryptionStatus::Working;
         tls.reader.on_plaintext(sender, length as usize);
 
         if !is_first {
             return;
         }
         if let Some(client) = connection.client {
-            let host = connection.endpoints[client as usize].host;
-            let server = connection.endpoints[client.other() as usize];
+            let host = connection.endpoints[client].host;
+            let server = connection.endpoints[client.other()];
             self.endpoints.servers.all.entry(server).has_decrypted_request = true;
             self.capture.gaps.decrypted_hosts.insert(host, ());
             self.capture.ports.add_decrypted(server.port);
@@ -117,7 +117,7 @@ impl State {
             return;
         };
         let key = ClientKey {
-            host: connection.endpoints[side as usize].host,
+            host: connection.endpoints[side].host,
             id: client_id.name(),
         };
         if connection.parties.recorded_client.replace(key) == Some(key) {

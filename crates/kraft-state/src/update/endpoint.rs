@@ -88,7 +88,7 @@ impl State {
         let Some(name) = session.host.as_deref().map(str::as_bytes) else {
             return;
         };
-        let server = connection.endpoints[session.client.other() as usize];
+        let server = connection.endpoints[session.client.other()];
         let known = self
             .endpoints
             .host_names

@@ -38,8 +38,8 @@ const REPLICATED_APIS: [i16; 6] = [
 /// Applies the TCP header of a segment, before the messages in the segment are read.
 pub fn on_tcp_segment(id: ConnectionId, segment: &TimedSegment, state: &mut State) {
     let (connection, latency) = state.connection_and_latency_mut(id);
-    let sender = segment.sender as usize;
-    let receiver = segment.sender.other() as usize;
+    let sender = segment.sender;
+    let receiver = segment.sender.other();
 
     // With acks=0, no response shows that a producer is waiting. If its send buffer is full, it also waits between two
     // requests.
@@ -191,7 +191,7 @@ pub(super) fn on_exchange_end(
     let (api, _) = exchange.api;
     let key = BreakdownKey {
         client: connection.client_key(client_side, exchange.request),
-        server: connection.endpoints[client_side.other() as usize],
+        server: connection.endpoints[client_side.other()],
         role: connection.latency.role,
     };
     let fetch_config = connection.fetch.config;
@@ -248,7 +248,7 @@ pub(super) fn on_unmatched_response(id: ConnectionId, client_side: Side, respons
 
     let key = BreakdownKey {
         client: connection.client_key(client_side, response.pdu),
-        server: connection.endpoints[client_side.other() as usize],
+        server: connection.endpoints[client_side.other()],
         role: connection.latency.role,
     };
     if let Some(breakdown) = latency.breakdowns.get_mut(&key) {
@@ -262,8 +262,8 @@ pub fn on_encrypted_response(id: ConnectionId, client_side: Side, at: FrameRef, 
         return;
     }
     let (connection, latency) = state.connection_and_latency_mut(id);
-    let host = connection.endpoints[client_side as usize].host;
-    let server = connection.endpoints[client_side.other() as usize];
+    let host = connection.endpoints[client_side].host;
+    let server = connection.endpoints[client_side.other()];
     let breakdown = latency
         .encrypted
         .get_or_insert_with((host, server), || EncryptedBreakdown {
@@ -286,8 +286,8 @@ fn count_encrypted_segments(connection: &mut Connection, latency: &mut LatencySt
     let Some(session) = connection.undecrypted().filter(|session| session.responses > 0) else {
         return;
     };
-    let host = connection.endpoints[session.client as usize].host;
-    let server = connection.endpoints[session.client.other() as usize];
+    let host = connection.endpoints[session.client].host;
+    let server = connection.endpoints[session.client.other()];
     let Some(breakdown) = latency.encrypted.peek_mut(&(host, server)) else {
         return;
     };

@@ -49,7 +49,7 @@ impl State {
     pub fn classify_tls_tunnel(&mut self, id: ConnectionId, client: Side) {
         let connection = self.connection(id);
         let endpoints = connection.packet_endpoints();
-        let path = (endpoints[client as usize].host, endpoints[client.other() as usize]);
+        let path = (endpoints[client].host, endpoints[client.other()]);
         if connection.copy.sidecar.is_none() && self.connections.copies.plaintext_sidecars.get(&path).is_some() {
             self.mark_outbound(id);
         }

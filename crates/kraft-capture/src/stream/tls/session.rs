@@ -4,7 +4,7 @@ use std::fmt;
 use std::rc::Rc;
 
 use kraft_net::tls::{DecryptionFailure, DecryptionOutcome, Hellos, content_type, starts_with_record};
-use kraft_net::{Side, StreamChunk};
+use kraft_net::{BySide, Side, StreamChunk};
 
 use super::key_log::{HandshakeId, LoggedSecrets, SecretsId};
 use super::keys::{MADE_UP_HANDSHAKE, MADE_UP_TRAFFIC, MIN_RECORD_LENGTH, RecordKey, Seal, Secret};
@@ -163,7 +163,7 @@ pub(crate) struct Decryptor {
     /// The secrets of the connection, once they are found.
     pub(crate) secrets: Option<SecretsId>,
     /// Indexed by the sending [`Side`].
-    halves: [HalfSession; 2],
+    halves: BySide<HalfSession>,
     /// Whether application data was decrypted, so that the handshake is over.
     has_data: bool,
     failed_records: u32,
@@ -188,13 +188,13 @@ impl Decryptor {
     }
 
     /// Whether the first plaintext of a side is not the first that it has sent.
-    pub(crate) const fn lacks_start(&self, sender: Side) -> bool {
-        self.halves[sender as usize].lacks_start
+    pub(crate) fn lacks_start(&self, sender: Side) -> bool {
+        self.halves[sender].lacks_start
     }
 
     /// Whether something that a side has sent since its last readable record is missing or unreadable, up to this record.
     pub(crate) fn follows_loss(&self, record: StreamChunk, sender: Side) -> bool {
-        let half = &self.halves[sender as usize];
+        let half = &self.halves[sender];
         half.current.is_some() && (half.unopened.bytes > 0 || half.next_sequence != Some(record.sequence))
     }
 
@@ -235,14 +235,14 @@ impl Decryptor {
         self.bytes += record.captured.len() as u64;
         if !starts_with_record(record.captured) {
             // After a gap, these bytes are the rest of a record. Otherwise, its header is damaged.
-            let is_damaged = self.halves[sender as usize].next_sequence == Some(record.sequence);
+            let is_damaged = self.halves[sender].next_sequence == Some(record.sequence);
             self.failed_records = self.failed_records.saturating_add(is_damaged.into());
             return None;
         }
-        self.halves[sender as usize].advance_to(record);
+        self.halves[sender].advance_to(record);
         let opened = self.open(record, sender, secrets, buffer);
 
-        let half = &mut self.halves[sender as usize];
+        let half = &mut self.halves[sender];
         let Some(content_type) = opened else {
             half.unopened.bytes = half.unopened.bytes.saturating_add(record.length);
             half.unopened.max_records += 1;
@@ -272,7 +272,7 @@ impl Decryptor {
         secrets: &mut TlsSecrets,
         content: &mut Vec<u8>,
     ) -> Option<Seal> {
-        let half = &mut self.halves[sender as usize];
+        let half = &mut self.halves[sender];
         let Some(current) = &half.current else {
             return self.open_handshake(record, sender, secrets, content);
         };
@@ -302,14 +302,14 @@ impl Decryptor {
         secrets: &mut TlsSecrets,
         content: &mut Vec<u8>,
     ) -> Option<Seal> {
-        if !starts_with_record(record) || self.halves[sender as usize].unopened.max_records > MAX_HANDSHAKE_RECORDS {
+        if !starts_with_record(record) || self.halves[sender].unopened.max_records > MAX_HANDSHAKE_RECORDS {
             return None;
         }
         self.has_secrets(secrets);
         let logged = &secrets.log[self.secrets?];
         let keys = self.first_keys(logged.handshake, logged);
 
-        let half = &mut self.halves[sender as usize];
+        let half = &mut self.halves[sender];
         let number = half.handshake_records;
         let (key, content_type) = keys
             .iter()
@@ -343,16 +343,15 @@ impl Decryptor {
         secrets: &mut TlsSecrets,
         buffer: &mut Vec<u8>,
     ) -> Option<u8> {
-        let side = sender as usize;
-        if let Some(content_type) = self.halves[side].open_next(record.captured, buffer) {
+        if let Some(content_type) = self.halves[sender].open_next(record.captured, buffer) {
             return Some(content_type);
         }
-        if self.halves[side].current.is_none() && record.captured.first() != Some(&content_type::APPLICATION_DATA) {
+        if self.halves[sender].current.is_none() && record.captured.first() != Some(&content_type::APPLICATION_DATA) {
             return None;
         }
         let failure = match self.open_with_any_key(record, sender, secrets, buffer) {
             Ok(content_type) => {
-                self.halves[side].failure = None;
+                self.halves[sender].failure = None;
                 return content_type;
             }
             Err(failure) => failure,
@@ -361,7 +360,7 @@ impl Decryptor {
             return Some(content_type);
         }
 
-        let half = &mut self.halves[side];
+        let half = &mut self.halves[sender];
         if half.current.is_none() {
             half.failure = Some(failure);
         }
@@ -390,10 +389,10 @@ impl Decryptor {
             return Err(failure);
         }
 
-        let half = &self.halves[sender as usize];
+        let half = &self.halves[sender];
         let max_lost = half.unopened.max_records;
         if half.current.is_none() && is_of_handshake(record.captured, max_lost, id, secrets, buffer) {
-            self.halves[sender as usize].unopened.attempts = 0;
+            self.halves[sender].unopened.attempts = 0;
             return Ok(None);
         }
         let mut candidates = self.candidates(id, sender, secrets);
@@ -404,7 +403,7 @@ impl Decryptor {
         let state = candidates.swap_remove(found.index);
         let content_type = state.key.open(record.captured, found.number, buffer).ok_or(failure)?;
 
-        let half = &mut self.halves[sender as usize];
+        let half = &mut self.halves[sender];
         let lost = found.number - state.next_number;
         if half.current.is_none() {
             // A framer may have seen the TCP sequence numbers before the connection turned out to be TLS.
@@ -433,7 +432,7 @@ impl Decryptor {
         secrets: &mut TlsSecrets,
         buffer: &mut Vec<u8>,
     ) -> Option<u8> {
-        let half = &mut self.halves[sender as usize];
+        let half = &mut self.halves[sender];
         let has_hello = self.hellos.client_random.is_some() || self.hellos.server_random.is_some();
         if half.current.is_some() || has_hello || !record.is_whole() {
             return None;
@@ -454,7 +453,7 @@ impl Decryptor {
 
     /// Whether the keys may be tried for one more record. Deriving them takes as long as decrypting a hundred kilobytes.
     fn may_attempt(&mut self, sender: Side, budget: &mut SearchBudget) -> bool {
-        let attempts = &mut self.halves[sender as usize].unopened.attempts;
+        let attempts = &mut self.halves[sender].unopened.attempts;
         *attempts = attempts.saturating_add(1);
         let is_due = *attempts <= MAX_EAGER_ATTEMPTS || attempts.is_power_of_two();
         is_due && (self.failed_attempts <= self.bytes / BYTES_PER_FAILED_ATTEMPT || budget.pay_for_derivation())
@@ -469,7 +468,7 @@ impl Decryptor {
     ) -> Result<SecretsId, DecryptionFailure> {
         let is_unlogged = !self.has_secrets(secrets) && self.secrets.is_none() && self.hellos.client_random.is_some();
         if is_unlogged && self.hellos.is_readable_tls_1_2() && record.is_whole() {
-            let half = &mut self.halves[sender as usize];
+            let half = &mut self.halves[sender];
             // The Finished message has number 0.
             let number = 1 + u64::from(half.unopened.early_records);
             self.secrets = secrets.search_sessions(&self.hellos, record.captured, number, &mut half.searched_sessions);
@@ -481,7 +480,7 @@ impl Decryptor {
         if let (Some(suite), Some(_)) = (self.hellos.unsupported_suite(), self.secrets) {
             return Err(DecryptionFailure::UnsupportedSuite(suite));
         }
-        let half = &mut self.halves[sender as usize];
+        let half = &mut self.halves[sender];
         if !record.is_whole() {
             return Err(half.failure.unwrap_or(DecryptionFailure::CutRecords));
         }
@@ -516,7 +515,7 @@ impl Decryptor {
     /// The keys that the next record of a side may have. The current one comes first.
     fn candidates(&self, id: SecretsId, sender: Side, secrets: &TlsSecrets) -> Vec<KeyState> {
         let mut candidates = Vec::new();
-        if let Some(current) = &self.halves[sender as usize].current {
+        if let Some(current) = &self.halves[sender].current {
             candidates.push(KeyState::clone(current));
         } else {
             // Without a handshake, either side may be the client.

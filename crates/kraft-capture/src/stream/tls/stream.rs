@@ -1,6 +1,6 @@
 //! The buffers of a TLS connection: for records that wait for their secrets, and for incomplete messages.
 
-use kraft_net::{OwnedChunk, Side, StreamChunk};
+use kraft_net::{BySide, OwnedChunk, Side, StreamChunk};
 
 use super::secrets::TlsSecrets;
 use super::session::Decryptor;
@@ -14,7 +14,7 @@ const MAX_HELD_RECORDS: usize = 32;
 pub(crate) struct TlsStream {
     pub(crate) decryptor: Decryptor,
     /// The reassemblers of the plaintext, indexed by the sending [`Side`].
-    pub(crate) reassemblers: [Reassembler; 2],
+    pub(crate) reassemblers: BySide<Reassembler>,
     /// The sender of the last data in which no Kafka request was recognized.
     pub(crate) last_unrecognized_sender: Option<Side>,
     /// The number of times that this sender has changed.

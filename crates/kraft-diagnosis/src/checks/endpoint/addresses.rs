@@ -109,7 +109,7 @@ fn judge_unused_addresses(state: &State, successes: &ClientSuccesses, out: &mut 
         .filter(|connection| connection.usage.activity.is_some())
     {
         working_paths.insert((
-            connection.endpoints[connection.likely_client() as usize].host,
+            connection.endpoints[connection.likely_client()].host,
             connection.server(),
         ));
     }

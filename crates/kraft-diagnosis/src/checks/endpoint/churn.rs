@@ -138,7 +138,7 @@ fn reconnect(context: &EventContext, connection: &Connection, is_by_client: bool
 /// The size in bytes of the response that is arriving, or has just arrived, when the client closes a connection.
 fn response_at_close(context: &EventContext, connection: &Connection) -> Option<u32> {
     if !connection.exchanges.is_empty() {
-        return connection.transport.flows[context.side.other() as usize].partial_pdu_limit();
+        return connection.transport.flows[context.side.other()].partial_pdu_limit();
     }
     let last = connection.usage.last_response?;
     let is_recent = context.at.time - last.frame.time < NOTICEABLE_DELAY;

@@ -375,7 +375,7 @@ fn unfinished_request_size(context: &EventContext) -> Option<u32> {
     let connection = context
         .connection
         .filter(|connection| connection.exchanges.has_seen_response())?;
-    let client = context.side as usize;
+    let client = context.side;
     let progress = connection.transport.flows[client].partial_pdu_progress(context.tcp?.sent[client]?)?;
     Some(progress.size).filter(|size| *size >= HUGE)
 }

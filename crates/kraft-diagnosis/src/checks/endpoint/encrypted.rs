@@ -93,7 +93,7 @@ fn unanswered_at_start(context: &EventContext, was_silent: impl Fn() -> bool) ->
         return late_hello;
     }
     // This is only known if both directions were captured.
-    context.closed_by_client()?.unacknowledged[context.side as usize]?;
+    context.closed_by_client()?.unacknowledged[context.side]?;
     let is_first = session.hello_latency.is_some() && session.has_short_record;
     let waited = session
         .pending_request

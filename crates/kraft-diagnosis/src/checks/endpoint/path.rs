@@ -55,7 +55,7 @@ pub(super) fn on_event(context: &EventContext, fails_setup: bool, out: &mut Reco
     }
 
     let tcp = context.after(TcpEvent::DataRetransmitted)?;
-    let is_large = tcp.lost_segment_size[context.side as usize] >= LARGE_SEGMENT;
+    let is_large = tcp.lost_segment_size[context.side] >= LARGE_SEGMENT;
     match context.pending_request() {
         // A whole request in plaintext is judged by its missing response.
         Some(request) => Some(out.report(why_request_is_lost(context, request, is_large)?)),
@@ -279,7 +279,7 @@ fn is_closed_during_large_message(context: &EventContext) -> bool {
     if tcp.lost_segment_size.iter().any(|size| *size >= LARGE_SEGMENT) {
         return true;
     }
-    let server = context.side.other() as usize;
+    let server = context.side.other();
     let progress = tcp.sent[server].and_then(|sent| connection.transport.flows[server].partial_pdu_progress(sent));
     let is_cut = progress
         .is_some_and(|PduProgress { size, sent }| sent < LARGE_SEGMENT && size.saturating_sub(sent) >= LARGE_SEGMENT);

@@ -237,8 +237,8 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         if state.silence_since(hello.started_at) < HANG {
             continue;
         }
-        let client_host = connection.endpoints[session.client as usize].host;
-        let server = connection.endpoints[session.client.other() as usize];
+        let client_host = connection.endpoints[session.client].host;
+        let server = connection.endpoints[session.client.other()];
         let failure = FailedStep::new(Step::ClientHello, Ending::Unanswered).failure(client_host, server, last_frame);
         let sent_in = connection.latency.wire.last_data_of(session.client);
         out.absence(

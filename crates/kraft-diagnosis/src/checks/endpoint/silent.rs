@@ -53,7 +53,7 @@ fn check(connection: &Connection, until: FrameRef, state: &State, out: &mut impl
         return;
     };
     let client = ClientKey {
-        host: connection.endpoints[connection.likely_client() as usize].host,
+        host: connection.endpoints[connection.likely_client()].host,
         id: connection.parties.client_name(),
     };
     if until.time - last_response.frame.time < MAX_NORMAL_WAIT || !has_done_nothing(client, state) {

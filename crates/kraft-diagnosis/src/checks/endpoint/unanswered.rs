@@ -330,7 +330,7 @@ fn silent(context: &EventContext, streak: Occurrences) -> Option<Finding> {
 fn abandoned_request<'a>(context: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
     let tcp = context.closed_by_client()?;
     // The FIN counts as one byte.
-    let has_arrived = tcp.unacknowledged[context.side as usize].is_some_and(|bytes| bytes <= 1);
+    let has_arrived = tcp.unacknowledged[context.side].is_some_and(|bytes| bytes <= 1);
     if !has_arrived || context.may_lack_answer() || !context.connection?.exchanges.has_seen_response() {
         return None;
     }
@@ -473,7 +473,7 @@ impl<'a> Unanswered<'a> {
         let sent = state.capture.pdus.pdu_ref(request.request)?;
         let side = connection.client?;
         let client = connection.client_key(side, request.request);
-        let server = connection.endpoints[side.other() as usize];
+        let server = connection.endpoints[side.other()];
         if is_replaced(request, client, server, state) {
             return None;
         }

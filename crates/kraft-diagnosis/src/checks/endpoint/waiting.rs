@@ -29,7 +29,7 @@ pub(crate) fn given_up(context: &EventContext) -> Option<u32> {
     if !is_kafka || !is_late || is_response_under_way(context) || context.may_lack_answer() {
         return None;
     }
-    tcp.unacknowledged[context.side as usize]
+    tcp.unacknowledged[context.side]
 }
 
 /// The time of the pending request or ClientHello, if its client has been waiting for an ACK. In that case, the missing
@@ -48,7 +48,7 @@ pub(super) fn awaits_ack_since(context: &EventContext) -> Option<Timestamp> {
 
 /// Whether the server has sent a part of a response, or bytes that start no message. Then it is not silent.
 pub(crate) fn is_response_under_way(context: &EventContext) -> bool {
-    let server = context.side.other() as usize;
+    let server = context.side.other();
     context
         .connection
         .is_some_and(|connection| !connection.transport.flows[server].is_between_messages())

@@ -146,17 +146,17 @@ fn describe_unfinished(progress: PduProgress) -> (Sentence, &'static str) {
 /// The message that `sender` has stopped sending although nothing held it up. Returns `None` if there is none, or if
 /// the rest may have been lost.
 fn unfinished_message(connection: &Connection, sender: Side, tcp: &TcpFrame) -> Option<PduProgress> {
-    let index = sender as usize;
     // A FIN counts as one byte, and proves that the sender had nothing more to send.
     let has_sent_fin = tcp.sender == sender && tcp.has(seen::FIN);
     let fin_length = u32::from(has_sent_fin);
-    let progress = connection.transport.flows[index].partial_pdu_progress(tcp.sent[index]?.checked_sub(fin_length)?)?;
+    let progress =
+        connection.transport.flows[sender].partial_pdu_progress(tcp.sent[sender]?.checked_sub(fin_length)?)?;
     let missing = progress
         .size
         .checked_sub(progress.sent)
         .filter(|missing| *missing > 0)?;
 
-    let has_arrived = tcp.unacknowledged[index]? <= fin_length && connection.transport.gaps.is_in_step();
+    let has_arrived = tcp.unacknowledged[sender]? <= fin_length && connection.transport.gaps.is_in_step();
     let has_paused = connection.latency.wire.pause_of(sender, tcp.frame_ref.time)? >= LOSS_TIMEOUT;
     // A sender that hangs or is killed also stops in the middle of a message, but after a full segment, or after the
     // size prefix if it writes that by itself.

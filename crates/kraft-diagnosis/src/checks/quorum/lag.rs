@@ -142,7 +142,7 @@ fn node_id_twice(context: &QuorumContext, replica: i32, node: &NodeState, out: &
     };
     let rivals = context.state.connection(rival.connection);
     let other = rivals.client.map_or(Endpoint::UNKNOWN, |side| {
-        Endpoint::host_only(rivals.endpoints[side as usize].host)
+        Endpoint::host_only(rivals.endpoints[side].host)
     });
     let clients = [other, Endpoint::host_only(context.facts.client.host)];
 

@@ -247,9 +247,10 @@ fn controllers_keep_fetching(context: &QuorumContext) -> bool {
                 ..client
             })
     };
-    let of_peers = state
-        .connections()
-        .filter(|it| is_of_peers(it.endpoints[0], it.endpoints[1]) || is_of_peers(it.endpoints[1], it.endpoints[0]));
+    let of_peers = state.connections().filter(|it| {
+        let [one, other] = *it.endpoints;
+        is_of_peers(one, other) || is_of_peers(other, one)
+    });
     let mut activities = of_peers.filter_map(|connection| connection.usage.activity);
     activities.any(|last| last.api.0 == FETCH_REQUEST.key && context.facts.now - last.last_request_at < VOTER_SILENCE)
 }

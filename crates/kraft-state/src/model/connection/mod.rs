@@ -13,7 +13,7 @@ mod waits;
 
 use foldhash::HashSet;
 use kraft_net::tls::TlsSession;
-use kraft_net::{ExpectedPdus, InFlightRequests, MessageHash, Segment, Side, TcpStreams};
+use kraft_net::{BySide, ExpectedPdus, InFlightRequests, MessageHash, Segment, Side, TcpStreams};
 use kraft_protocol::decode::EchoedSecrets;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::{
@@ -96,7 +96,7 @@ pub enum RequestedTopics {
 #[derive(Debug)]
 pub struct Connection {
     /// The addresses of both sides, indexed by [`Side`]. Behind a load balancer, the client has that of its PROXY header.
-    pub endpoints: [Endpoint; 2],
+    pub endpoints: BySide<Endpoint>,
     /// The side and the address of the load balancer, if its PROXY header has named another host as the client.
     pub balancer: Option<(Side, Endpoint)>,
     /// Whether both sides are on the same host.
@@ -130,7 +130,7 @@ pub struct Connection {
 
 impl Connection {
     /// Creates a connection of which only the addresses are known.
-    pub(crate) fn new(endpoints: [Endpoint; 2], is_local: bool) -> Connection {
+    pub(crate) fn new(endpoints: BySide<Endpoint>, is_local: bool) -> Connection {
         Connection {
             endpoints,
             balancer: None,
@@ -157,10 +157,10 @@ impl Connection {
     }
 
     /// The addresses in the packets, indexed by [`Side`].
-    pub const fn packet_endpoints(&self) -> [Endpoint; 2] {
+    pub fn packet_endpoints(&self) -> BySide<Endpoint> {
         let mut endpoints = self.endpoints;
         if let Some((side, balancer)) = self.balancer {
-            endpoints[side as usize] = balancer;
+            endpoints[side] = balancer;
         }
         endpoints
     }
@@ -168,7 +168,7 @@ impl Connection {
     /// The client's address in the PROXY header, if that names another host than the packets do.
     pub fn proxied_client(&self) -> Option<Endpoint> {
         let (side, _) = self.balancer?;
-        Some(self.endpoints[side as usize])
+        Some(self.endpoints[side])
     }
 
     /// The client id of a request, which may be empty. A request with a null id inherits that of the previous request.
@@ -184,7 +184,7 @@ impl Connection {
     /// The client that has sent `request` from `side`.
     pub fn client_key(&self, side: Side, request: PduId) -> ClientKey {
         ClientKey {
-            host: self.endpoints[side as usize].host,
+            host: self.endpoints[side].host,
             id: self.client_name(request),
         }
     }
@@ -192,7 +192,7 @@ impl Connection {
     /// The address of the server, or `None` if it is not known which side the server is.
     pub fn server(&self) -> Option<Endpoint> {
         let client = self.client.or(self.expected_client)?;
-        Some(self.endpoints[client.other() as usize])
+        Some(self.endpoints[client.other()])
     }
 
     /// Advances the framing over `segment`. Returns the offset of the first PDU that starts in it, or `None` if none
@@ -201,8 +201,8 @@ impl Connection {
     /// Call this only in the first pass; later passes use the recorded PDUs.
     pub fn first_pdu(&mut self, sender: Side, segment: &Segment) -> Option<u32> {
         // Inside TLS, the first records may be lost although their bytes were captured.
-        let has_start = self.transport.gaps.has_first_segment[sender as usize] && self.is_plaintext();
-        let flow = &mut self.transport.flows[sender as usize];
+        let has_start = self.transport.gaps.has_first_segment[sender] && self.is_plaintext();
+        let flow = &mut self.transport.flows[sender];
         if flow.follows_gap(segment) {
             self.transport.gaps.count_hole();
         }
@@ -242,7 +242,7 @@ impl Connection {
     /// true if the ports show that the client sent the segment.
     pub fn release_if_foreign(&mut self, sender: Side, from_client: bool, frame: u32, segment: &Segment) {
         let is_undecided = self.transport.released_at.is_none() && self.client.is_none();
-        if is_undecided && self.transport.flows[sender as usize].starts_with_other_protocol(segment, from_client) {
+        if is_undecided && self.transport.flows[sender].starts_with_other_protocol(segment, from_client) {
             self.transport.released_at = Some(frame);
         }
     }
@@ -484,7 +484,7 @@ impl Connections {
 
 impl Default for Connections {
     fn default() -> Connections {
-        let mut evicted = Connection::new([Endpoint::UNKNOWN; 2], false);
+        let mut evicted = Connection::new(BySide::both(Endpoint::UNKNOWN), false);
         evicted.close(Closing {
             by: Side::A,
             frame: 0,

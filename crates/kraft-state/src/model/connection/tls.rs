@@ -1,7 +1,7 @@
 //! The encryption of a connection.
 
 use kraft_net::tls::{DecryptionStatus, TlsReader};
-use kraft_net::{Side, TcpEvent, TcpFrame, seen};
+use kraft_net::{BySide, Side, TcpEvent, TcpFrame, seen};
 
 /// The TLS records of a connection, and whether their content is known.
 #[derive(Debug, Default)]
@@ -11,10 +11,10 @@ pub struct Encryption {
     /// Whether the messages were decrypted from TLS.
     pub is_decrypted: bool,
     /// Whether decryption still works, indexed by sender.
-    pub decryption: [DecryptionStatus; 2],
+    pub decryption: BySide<DecryptionStatus>,
     /// The number of bytes that were decrypted, indexed by sender. Wireshark passes the bytes of an incomplete message
     /// again, so they may count more than once.
-    plaintext_bytes: [u32; 2],
+    plaintext_bytes: BySide<u32>,
     /// The number of bytes from its peer that the sender of the first TLS alert had not acknowledged when it sent the
     /// alert.
     pub unacknowledged_at_alert: Option<u32>,
@@ -30,7 +30,7 @@ impl Encryption {
         if is_close && self.reader.closer() == Some(frame.sender.other()) {
             view.sender = frame.sender.other();
             view.completeness = (frame.completeness & !seen::RST) | seen::FIN;
-            view.unacknowledged[frame.sender as usize] = self.unacknowledged_at_alert;
+            view.unacknowledged[frame.sender] = self.unacknowledged_at_alert;
         }
         if !self.is_decrypted {
             return view;
@@ -41,21 +41,21 @@ impl Encryption {
             *sent = sent.and(Some(plaintext));
         }
         let fin_length = u32::from(is_close && view.has(seen::FIN));
-        if let Some(sent) = &mut view.sent[view.sender as usize] {
+        if let Some(sent) = &mut view.sent[view.sender] {
             *sent = sent.wrapping_add(fin_length);
         }
         view
     }
 
     /// Counts `length` bytes from `sender` that were decrypted, whether or not they are Kafka.
-    pub const fn count_plaintext(&mut self, sender: Side, length: u32) {
-        let count = &mut self.plaintext_bytes[sender as usize];
+    pub fn count_plaintext(&mut self, sender: Side, length: u32) {
+        let count = &mut self.plaintext_bytes[sender];
         *count = count.wrapping_add(length);
     }
 
     /// Whether any data from `sender` was decrypted.
-    pub(crate) const fn has_plaintext(&self, sender: Side) -> bool {
-        self.plaintext_bytes[sender as usize] > 0
+    pub(crate) fn has_plaintext(&self, sender: Side) -> bool {
+        self.plaintext_bytes[sender] > 0
     }
 
     /// Whether messages were decrypted, but only up to a gap.

@@ -1,6 +1,6 @@
 //! The byte streams of a connection.
 
-use kraft_net::{CaptureGaps, Framer, Side};
+use kraft_net::{BySide, CaptureGaps, Framer, Side};
 use kraft_protocol::util::Timestamp;
 
 use crate::model::capture::coverage::ReadProgress;
@@ -11,11 +11,11 @@ pub struct TransportState {
     /// Whether the connection began with a PROXY protocol header.
     pub has_proxy_header: bool,
     /// The framing state of each direction, indexed by sender.
-    pub flows: [Framer; 2],
+    pub flows: BySide<Framer>,
     /// The index of the TCP stream. `None` without TCP headers.
     pub stream: Option<u32>,
     /// How much of each direction was read, indexed by sender.
-    pub read: [ReadProgress; 2],
+    pub read: BySide<ReadProgress>,
     /// The frame from which the connection belongs to another protocol.
     pub(super) released_at: Option<u32>,
     /// The parts of the connection that the capture lacks.

@@ -11,7 +11,7 @@ use kraft_net::ports::{ASSUMED_PORTS, FIRST_EPHEMERAL_PORT, Ports, is_well_known
 use kraft_net::tls::{
     TlsEvent, TlsFailure, TlsProbe, TlsReader, starts_with_application_data, starts_with_client_hello,
 };
-use kraft_net::{IcmpError, Side, TcpEvent, TcpHeader, TcpStream, TrackedSegment, proxy};
+use kraft_net::{BySide, IcmpError, Side, TcpEvent, TcpHeader, TcpStream, TrackedSegment, proxy};
 use kraft_protocol::util::{Cache, FrameRef};
 
 use crate::model::occurrences::Occurrences;
@@ -123,7 +123,7 @@ impl Survey {
     /// Removes the TLS data of a stream and its server once the stream is dissected. Returns the reader of a handshake that
     /// is under way, so that the connection goes on with it.
     pub fn on_dissected(&mut self, index: u32, stream: &TcpStream) -> Option<TlsReader> {
-        for address in &stream.addresses {
+        for address in stream.addresses.iter() {
             self.tls.remove(address);
         }
         let reader = self.probes.remove(&index)?.reader;
@@ -269,7 +269,10 @@ impl Survey {
             return;
         };
         let gaps = segment.stream.gaps();
-        if gaps.missing_places > 0 || gaps.captured_sides != [true; 2] || segment.tracked.analysis.follows_gap() {
+        if gaps.missing_places > 0
+            || gaps.captured_sides != BySide::both(true)
+            || segment.tracked.analysis.follows_gap()
+        {
             return;
         }
         let Some(session) = probe.reader.session() else { return };
@@ -323,17 +326,14 @@ fn handshake_key(ends: ClientAndServer, name: Option<&str>) -> (ClientAndServer,
 /// The ends of a connection. Without its handshake, the server has a port like Kafka's, or else the lower one.
 fn ends_of(stream: &TcpStream, ports: &Ports) -> ClientAndServer {
     let route = stream.route(Side::A);
-    let [lower, higher] = route.ports;
+    let BySide([lower, higher]) = route.ports;
     let client = match route.client(ports) {
         Some(client) => client,
         None if ASSUMED_PORTS.contains(&higher) && !is_well_known_port(lower) => Side::A,
         None if resembles_default_port(higher) && lower >= FIRST_EPHEMERAL_PORT => Side::A,
         None => Side::B,
     };
-    (
-        stream.addresses[client as usize].ip(),
-        stream.addresses[client.other() as usize],
-    )
+    (stream.addresses[client].ip(), stream.addresses[client.other()])
 }
 
 /// Whether a payload starts with text, as HTTP does. Kafka's size prefix and a TLS record never do.

@@ -189,12 +189,12 @@ impl<'a> PhaseCursor<'a> {
 impl LatencyTracker {
     /// The round-trip time from the capture point to `side`; zero if it is unknown.
     pub(crate) fn delay(&self, side: Side) -> TimeDelta {
-        self.wire.round_trips[side as usize].unwrap_or_default()
+        self.wire.round_trips[side].unwrap_or_default()
     }
 
     /// The round-trip time between the two sides, or `None` if the time to either side is unknown.
     pub(crate) fn round_trip(&self) -> Option<TimeDelta> {
-        Some(self.wire.round_trips[0]? + self.wire.round_trips[1]?)
+        Some(self.wire.round_trips[Side::A]? + self.wire.round_trips[Side::B]?)
     }
 
     /// Attributes the time from the previous response to the end of `exchange`.
@@ -307,7 +307,7 @@ mod tests {
     /// first and last byte of the request, then those of the response. All times are in ms.
     fn track(round_trips: [i64; 2], exchanges: &[[i64; 4]]) -> TrackerResult {
         let mut tracker = LatencyTracker::default();
-        tracker.wire.round_trips = round_trips.map(|ms| Some(TimeDelta::from_millis(ms)));
+        tracker.wire.round_trips = kraft_net::BySide(round_trips).map(|ms| Some(TimeDelta::from_millis(ms)));
         let message = |first_ms, last_ms| MessageTimes {
             first_byte: Timestamp::from_millis(first_ms),
             last_byte: Timestamp::from_millis(last_ms),

@@ -71,7 +71,7 @@ pub(super) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state
     let connection = state.connection(pdu.connection);
     if connection.copy.sidecar.is_some() && connection.is_plaintext() {
         let path = (
-            connection.packet_endpoints()[client_side as usize].host,
+            connection.packet_endpoints()[client_side].host,
             decoded.server(connection),
         );
         state.connections.copies.plaintext_sidecars.insert(path, ());
@@ -86,7 +86,7 @@ pub(super) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state
         CopyStatus::Suspected => {
             let connection = state.connection(pdu.connection);
             let server = decoded.server(connection);
-            let sender = connection.packet_endpoints()[client_side as usize].host;
+            let sender = connection.packet_endpoints()[client_side].host;
             state.connections.copies.add_suspect(SuspectedPdu {
                 id: new_pdu.id,
                 connection: pdu.connection,
@@ -120,14 +120,14 @@ fn watched_request(
 ) -> WatchedRequest {
     let endpoints = state.connection(connection).packet_endpoints();
     let sidecar = state.connection(connection).copy.sidecar;
-    let server = sidecar.unwrap_or(endpoints[client.other() as usize]);
+    let server = sidecar.unwrap_or(endpoints[client.other()]);
     WatchedRequest {
         id,
         frame,
         hash,
         correlation_id: None,
         connection,
-        sender: ProxyHost::of_client(endpoints[client as usize].host, server, &state.names),
+        sender: ProxyHost::of_client(endpoints[client].host, server, &state.names),
         receiver: ProxyHost::of(server.host, &state.names),
         server,
     }

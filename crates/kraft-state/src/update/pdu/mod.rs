@@ -308,7 +308,7 @@ impl<'a> DecodedPdu<'a> {
     /// The receiver of the request. `connection` must be that of the PDU.
     #[inline]
     pub fn server(&self, connection: &Connection) -> Endpoint {
-        connection.endpoints[self.client_side().other() as usize]
+        connection.endpoints[self.client_side().other()]
     }
 
     fn client_side(&self) -> Side {

@@ -43,7 +43,7 @@ impl DecodedPdu<'_> {
             connection.fetch.offsets.clear();
         }
         if let (None, Some(replica)) = (previous.replica_id, config.replica_id) {
-            let host = connection.endpoints[self.client_side() as usize].host;
+            let host = connection.endpoints[self.client_side()].host;
             state.record_node_id(host, replica);
         }
     }

@@ -1,5 +1,6 @@
 //! Records what the header of a new PDU shows about its hosts, its client and its server. Only the diagnosis needs that.
 
+use kraft_net::Side;
 use kraft_protocol::schema;
 use kraft_protocol::util::{Direction, PduId};
 
@@ -13,11 +14,11 @@ pub fn record_hosts(pdu: &Pdu, new_pdu: &NewPdu, state: &mut State) {
         return;
     }
     let ends = state.connection(pdu.connection).endpoints;
-    state.relate_hosts(ends);
+    state.relate_hosts(*ends);
     if let Some((_, balancer)) = state.connection(pdu.connection).balancer {
-        state.relate_hosts([balancer, ends[0]]);
+        state.relate_hosts([balancer, ends[Side::A]]);
     }
-    let facts = state.host_facts_mut(ends[0].host);
+    let facts = state.host_facts_mut(ends[Side::A].host);
     facts.has_requests = true;
     facts.has_bootstrapped |= new_pdu.begins_work;
 }
@@ -38,7 +39,7 @@ fn count_request(pdu: &Pdu, state: &mut State) {
 
 fn count_response(pdu: &Pdu, id: PduId, (key, _): (i16, i16), state: &mut State) {
     let connection = state.connection(pdu.connection);
-    let server = connection.endpoints[pdu.sender as usize];
+    let server = connection.endpoints[pdu.sender];
     let is_plaintext = connection.is_plaintext();
     let is_first_response = connection.usage.first_matched_response == Some(id);
     if connection.usage.first_regular_response == Some(id) {

@@ -49,7 +49,7 @@ impl DecodedPdu<'_> {
 /// Counts the bytes of a PDU as a copy of another PDU.
 pub(super) fn settle_copy(pdu: &Pdu, state: &mut State) {
     let bytes = pdu.captured.len() as u64;
-    state.connection_mut(pdu.connection).transport.read[pdu.sender as usize].settled += bytes;
+    state.connection_mut(pdu.connection).transport.read[pdu.sender].settled += bytes;
     state.capture.coverage.settled.copies += bytes;
 }
 
@@ -58,7 +58,7 @@ pub(super) fn settle_copy(pdu: &Pdu, state: &mut State) {
 fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State) {
     let DecodedPdu { dissection, pdu, .. } = *decoded;
     let bytes = pdu.captured.len() as u64;
-    let sender = pdu.sender as usize;
+    let sender = pdu.sender;
     let connection = state.connection(pdu.connection);
     let is_before_first = connection.transport.read[sender].before_first_message.is_none();
     let is_identified = dissection.api.is_some() || dissection.kind == PduKind::SaslToken;
@@ -121,8 +121,8 @@ fn bytes_before_first_message(dissection: &Dissection, pdu: &Pdu, state: &State)
     {
         return 0;
     }
-    let read = connection.transport.read[pdu.sender as usize].settled + u64::from(pdu.length);
-    let before = stream.tcp.sent[pdu.sender as usize].bytes().saturating_sub(read);
+    let read = connection.transport.read[pdu.sender].settled + u64::from(pdu.length);
+    let before = stream.tcp.sent[pdu.sender].bytes().saturating_sub(read);
     before.try_into().unwrap_or(u32::MAX)
 }
 
@@ -182,7 +182,7 @@ fn unknown_outer_api(dissection: &Dissection, connection: &Connection) -> Option
 
 fn example(decoded: &DecodedPdu, connection: &Connection) -> UnreadExample {
     UnreadExample {
-        client: connection.endpoints[decoded.client_side() as usize],
+        client: connection.endpoints[decoded.client_side()],
         server: decoded.server(connection),
         frame: Some(decoded.pdu.frame.frame),
         api: decoded.dissection.api,

@@ -26,7 +26,7 @@ impl DecodedPdu<'_> {
                 connection.transport.gaps.holes_at_last_exchange = Some(exchange.fact.holes);
             }
             if exchange.fact.is_unlisted {
-                let server = connection.endpoints[self.pdu.sender as usize];
+                let server = connection.endpoints[self.pdu.sender];
                 state.endpoints.servers.all.entry(server).accepts_unlisted = true;
             }
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kafka_protocol::messages::{ApiVersionsRequest, ListOffsetsRequest, MetadataRequest, SaslHandshakeRequest};
-use kraft_net::seen;
+use kraft_net::{BySide, seen};
 use kraft_state::SaslTurn;
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::bundled;
@@ -99,7 +99,7 @@ fn the_side_that_closes_an_unanswered_connection_matters() {
     // The server has responded, or the client has sent no request. A FIN counts as one byte.
     for sent in [[30, 50], [1, 0]] {
         let mut client = OneClient {
-            sent: Some(sent),
+            sent: Some(BySide(sent)),
             ..OneClient::knowing(FIRST)
         };
         assert!(client.connect(FIRST, 9, 5, CLOSED).rules().is_empty(), "{sent:?}");

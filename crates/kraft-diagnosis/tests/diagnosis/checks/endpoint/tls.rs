@@ -5,7 +5,7 @@ use std::ops::Range;
 use kraft_analysis::{Analysis, TlsSegment};
 use kraft_diagnosis::checks::{self, EventContext, NetworkEvent};
 use kraft_net::tls::{Certificate, TlsEvent, TlsFailure, TlsFailureCause, alert};
-use kraft_net::{Segment, Side};
+use kraft_net::{BySide, Segment, Side};
 use kraft_protocol::bytes::Severity;
 use kraft_protocol::util::{FrameRef, Timestamp};
 use kraft_state::facts::ClientKey;
@@ -154,7 +154,7 @@ fn only_a_successful_handshake_of_the_same_host_ends_a_series_of_failures() {
         let mut analysis = Analysis::default();
         for (frame, (host, response)) in (1..).zip(responses) {
             let addresses = [([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 1], 9093).into()];
-            let connection = state_mut(&mut analysis).add_connection(Some(addresses));
+            let connection = state_mut(&mut analysis).add_connection(Some(BySide(addresses)));
             let frame_ref = FrameRef {
                 frame,
                 time: Timestamp(0),
