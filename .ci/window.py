@@ -72,6 +72,7 @@ class Window(unittest.TestCase):
     def setUp(self):
         self.home = Path(self.enterContext(tempfile.TemporaryDirectory()))
         minor = re.search(r"\d+\.\d+", subprocess.check_output(["tshark", "--version"], text=True, stderr=subprocess.DEVNULL))[0]
+        self.version = tuple(map(int, minor.split(".")))
         plugins = self.home / f".local/lib/wireshark/plugins/{minor}/epan"
         plugins.mkdir(parents=True)
         shutil.copy(PLUGIN, plugins / "kraft.so")
@@ -300,7 +301,9 @@ class Window(unittest.TestCase):
         self.until("the packets with JSON", lambda: self.rows("formats.pcap"))
         # Export Objects is the third entry from the end, and KRaft is its fifth.
         self.press("formats.pcap", "alt+f", "Up", "Up", "Up", "Right", *["Down"] * 4, "Return")
-        self.until("Save All", lambda: self.find("Save All Objects") or self.click_from_corner("KRaft object list", 310, 23))
+        # In Wireshark 5.0, the buttons have another order.
+        save_all = 230 if self.version >= (5, 0) else 310
+        self.until("Save All", lambda: self.find("Save All Objects") or self.click_from_corner("KRaft object list", save_all, 23))
         self.press("Save All Objects", "ctrl+a")
         self.tool("xdotool", "type", str(folder))
         self.until("the folder", lambda: not self.find("Save All Objects") or self.tool("xdotool", "key", "Return", "sleep", "1"))
@@ -469,8 +472,8 @@ class Window(unittest.TestCase):
 
     def test_a_load_is_stopped_and_then_repeated(self):
         self.start_long_load()
-        # The place of the Stop button in the status bar depends on the font.
-        for x in range(280, 400, 10):
+        # The place of the Stop button in the status bar depends on the font, and on the version of Wireshark.
+        for x in range(280, 460, 10):
             self.tool("xdotool", "mousemove", str(x), "789", "click", "1")
         [(messages, _, _)] = self.until("the end of the load", self.loads)
         self.assertLess(int(messages), 2 * EXCHANGES)
@@ -519,6 +522,8 @@ class Window(unittest.TestCase):
         self.press("live", "Home", "ctrl+d")
         self.until("the worker", self.has_worker)
         pipe.write(capture[-rest:])
+        # Frames that arrive while the window opens would cause another redissection, which has no worker.
+        time.sleep(3)
         self.open_diagnosis("live")
         self.copied(TWO_BROKERS)
         self.assertTrue(self.has_worker())

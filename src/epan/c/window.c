@@ -24,6 +24,7 @@ static struct {
     gboolean is_masked;
     gboolean is_rich;           /* whether it shows HTML */
     gboolean missed_start;      /* opened while Wireshark was reading; waits for the next pass */
+    gboolean is_disordered;     /* new frames of a live capture have come between those of a retap */
     guint32 frame;              /* the last frame that the window has seen */
     guint32 reported_frame;     /* the last frame that the report covers */
 } window;
@@ -118,6 +119,7 @@ static void
 reset(void *data _U_)
 {
     window.missed_start = FALSE;
+    window.is_disordered = FALSE;
     window.frame = 0;
     kraft_window_reset();
 }
@@ -135,6 +137,7 @@ static tap_packet_status
 on_any_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_,
     tap_flags_t flags _U_)
 {
+    window.is_disordered |= pinfo->num < window.frame;
     window.frame = pinfo->num;
     return TAP_PACKET_REDRAW;
 }
@@ -368,15 +371,15 @@ on_window_closed(void *data _U_)
 }
 
 /*
- * Wireshark refuses to retap while it is busy. In that case, request a redissection, which Wireshark runs when it is
- * done. That is only the last resort: in a first pass, a display filter sees nothing of later frames, such as
- * kraft.response_in.
+ * Wireshark refuses to retap while it is busy, and mixes the new frames of a live capture into a retap. In these cases,
+ * request a redissection, which Wireshark runs when it is done, and in order. That is only the last resort: in a first
+ * pass, a display filter sees nothing of later frames, such as kraft.response_in.
  */
 static void
 read_frames(const funnel_ops_t *ops)
 {
     ops->retap_packets(ops->ops_id);
-    window.missed_start = window.text && window.frame == 0;
+    window.missed_start = window.text && (window.frame == 0 || window.is_disordered);
     if (window.missed_start)
         ops->redissect_packets(ops->ops_id);
     else if (window.text)
