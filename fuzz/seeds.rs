@@ -141,7 +141,7 @@ fn seed(fuzz_dir: &Path, capture: &Path) {
     let mut segments = Vec::new();
     for (i, (captured, id)) in pdus.iter().enumerate() {
         let dissection = analysis.dissect(&as_pdu(captured), Pass::Again(*id), &mut tape);
-        let (key, version) = dissection.api.unwrap_or((62, 4));
+        let (key, version) = dissection.api.map_or((62, 4), |api| (api.key, api.version));
         let flags = if dissection.direction == Direction::Response {
             pdu::RESPONSE
         } else {

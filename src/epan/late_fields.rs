@@ -152,7 +152,7 @@ impl ReadField {
         if let Some(request) = self.last_request.take_if(|request| *request < frame) {
             self.matters |= last_displayed >= request;
         }
-        let is_produce = dissection.api.is_some_and(|(key, _)| key == PRODUCE_REQUEST.key);
+        let is_produce = dissection.api.is_some_and(|api| api.key == PRODUCE_REQUEST.key);
         if dissection.direction == Direction::Request && (is_produce || self.fact != LateFact::AssignedOffsets) {
             self.last_request = Some(frame);
         }

@@ -172,7 +172,7 @@ fn is_harmless_request(request: &Dissection, pdu: &Pdu, tape: &Tape) -> bool {
     if request.direction != Direction::Request || request.is_malformed || has_long_tail(tape) {
         return false;
     }
-    if request.api.is_some_and(|(key, _)| key == PRODUCE_REQUEST.key) {
+    if request.api.is_some_and(|api| api.key == PRODUCE_REQUEST.key) {
         return false;
     }
     let is_read = request.body.is_some() && tape.stop().is_none();

@@ -10,6 +10,7 @@ use std::fmt::Write;
 
 use kraft_net::PduKind;
 use kraft_protocol::schema;
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::util::Direction;
 use kraft_report::not_read::describe_analysis_off;
 
@@ -51,7 +52,10 @@ unsafe extern "C" fn kraft_count_message(packet: *const sys::kraft_pdu, out: *mu
         {
             return None;
         }
-        let (api_key, api_version) = dissection.api.unwrap_or_default();
+        let ApiVersion {
+            key: api_key,
+            version: api_version,
+        } = dissection.api.unwrap_or_default();
         let timing = plugin.analysis.timing_of(dissection).unwrap_or_default();
         Some(sys::kraft_counted_message {
             is_other_data: (dissection.kind != PduKind::Message).into(),

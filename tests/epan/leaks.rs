@@ -8,6 +8,7 @@ use kafka_protocol::messages::{MetadataResponse, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
 use kraft_protocol::bytes::{FieldValue, TapeEvent};
 use kraft_protocol::schema;
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::schema::values::ValueNames;
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{captures, name};
@@ -134,7 +135,7 @@ fn exchanges() -> Vec<Exchange> {
         let mut pending: BTreeMap<_, &DissectedPdu> = BTreeMap::new();
         for pdu in pdus_of(&capture) {
             let request = pdu.dissection.request.and_then(|id| pending.remove(&id));
-            let (Some(request), Some((key, _))) = (request, pdu.dissection.api) else {
+            let (Some(request), Some(ApiVersion { key, .. })) = (request, pdu.dissection.api) else {
                 if let Some(id) = pdu.dissection.id {
                     pending.insert(id, pdu);
                 }

@@ -12,7 +12,7 @@ use kraft_protocol::bytes::{ByteRange, FieldId, FieldValue, TapeEvent, contains_
 use kraft_protocol::decode::sasl::{self, TokenInfo};
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft_protocol::schema::values::ValueNames;
-use kraft_protocol::schema::{self, FieldSpec, FieldStyle, FieldType, FilterType};
+use kraft_protocol::schema::{self, ApiVersion, FieldSpec, FieldStyle, FieldType, FilterType};
 use kraft_protocol::util::{Direction, TimeDelta, text};
 use kraft_testing::corpus::{captures, in_parallel, name, sample};
 use kraft_testing::dissection::{BAD_SIZE_PREFIX_CAPTURE, DissectedCapture, DissectedPdu, dissect_capture};
@@ -477,10 +477,10 @@ fn link(finding: &ExpertItem, analysis: &Analysis) -> Option<Item> {
 fn generated_items(dissected: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
     let dissection = &dissected.dissection;
     let mut items = Vec::new();
-    if let (Direction::Response, Some((key, version))) = (dissection.direction, dissection.api) {
+    if let (Direction::Response, Some(ApiVersion { key, version })) = (dissection.direction, dissection.api) {
         items.push(item("kraft.api_key", 0, 0, key.to_string()));
         items.push(item("kraft.api_version", 0, 0, version.to_string()));
-        let (innermost_key, _) = dissection.inner.map_or((key, version), |forwarded| forwarded.api);
+        let innermost_key = dissection.inner.map_or(key, |forwarded| forwarded.api.key);
         let names_broker = schema::api(innermost_key)
             .is_some_and(|api| api.request.root.children().iter().any(|field| field.name == "BrokerId"));
         let named = match dissection.id {

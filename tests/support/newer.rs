@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kraft_capture::Reader;
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, ENVELOPE_REQUEST};
-use kraft_protocol::schema::{self};
+use kraft_protocol::schema::{self, ApiVersion};
 use kraft_protocol::util::Direction;
 
 use super::captured::{CapturedPdu, first_pass};
@@ -33,7 +33,7 @@ impl VersionedCapture {
             let Some(id) = id else { continue };
             let is_request = index.direction(id) == Some(Direction::Request);
             let request = if is_request { Some(id) } else { index.counterpart_id(id) };
-            let Some((key, version)) = request.and_then(|id| index.api(id)) else {
+            let Some(ApiVersion { key, version }) = request.and_then(|id| index.api(id)) else {
                 continue;
             };
             if is_request && schema::api(key).is_some_and(|api| api.request.flexible.contains(version)) {

@@ -10,7 +10,7 @@ use kraft_protocol::schema::FilterValue::{Bytes, Duration, Frame, Int, Present, 
 use kraft_protocol::schema::messages::FIND_COORDINATOR_REQUEST;
 use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{
-    self, ErrorCodeSet, FilterId, FilterValue, MessageSpec, generated, header, values_outside_records,
+    self, ApiVersion, ErrorCodeSet, FilterId, FilterValue, MessageSpec, generated, header, values_outside_records,
 };
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{Direction, Name, NameKind, NameTable, truncate_name};
@@ -320,7 +320,7 @@ impl<'a> AnnotatedPdu<'a> {
         const BROKER_ID: FilterId = FilterId::named("kraft.broker_id");
         let dissection = self.dissection;
         let state = &self.analysis.state;
-        if let Some((key, version)) = dissection.api {
+        if let Some(ApiVersion { key, version }) = dissection.api {
             sink.offer(const { FilterId::of(header::API_KEY) }, Shown, || Some(Int(key.into())));
             sink.offer(const { FilterId::of(header::API_VERSION) }, Shown, || {
                 Some(Int(version.into()))

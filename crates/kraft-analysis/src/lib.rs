@@ -48,6 +48,7 @@ use kraft_diagnosis::checks::{self, BatchChecker, Verification, outstanding_requ
 use kraft_diagnosis::{Engine, Evidence, ExpertItem, JudgedCapture, PduOrFrame};
 use kraft_net::{DnsKind, DnsMessage, RecentDnsMessages};
 use kraft_protocol::bytes::{DecompressedBatches, Tape};
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::schema::messages::METADATA_REQUEST;
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, PduRef, TextSink, Timestamp};
 use kraft_protocol::views::View;
@@ -165,7 +166,7 @@ impl Analysis {
 
     /// Determines the cluster of a connection at a new PDU, before any of its names is interned.
     fn update_cluster(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape) {
-        let (Some(id), Some((key, _))) = (dissection.id, dissection.api) else {
+        let (Some(id), Some(ApiVersion { key, .. })) = (dissection.id, dissection.api) else {
             return;
         };
         if dissection.direction == Direction::Request {

@@ -65,7 +65,7 @@ pub(crate) fn decode_pdu(dissection: &mut Dissection, pdu: &Pdu, pass: Pass, sta
         add_undecoded(&mut reader, tape, may_contain_secrets, pdu.wanted_records);
     }
 
-    let api = dissection.api.and_then(|(key, _)| schema::api(key));
+    let api = dissection.api.and_then(|api| schema::api(api.key));
     if api.is_some_and(|api| api.request.secret) {
         hide_echoed_secrets(dissection, pdu, pass, &mut state.connections.echoes, tape);
     }
@@ -74,7 +74,7 @@ pub(crate) fn decode_pdu(dissection: &mut Dissection, pdu: &Pdu, pass: Pass, sta
 /// For a Produce request whose response is known: the offsets that the broker has assigned, in wire order.
 fn assigned_offsets(dissection: &Dissection, state: &State) -> SmallVec<AssignedOffset, 4> {
     let mut offsets = SmallVec::new();
-    let is_produce = dissection.api.is_some_and(|(key, _)| key == PRODUCE_REQUEST.key);
+    let is_produce = dissection.api.is_some_and(|api| api.key == PRODUCE_REQUEST.key);
     let has_response = dissection.direction == Direction::Request && dissection.counterpart.is_some();
     let (Some(request), true) = (dissection.id, is_produce && has_response) else {
         return offsets;
@@ -131,7 +131,7 @@ fn snapshot_chunk_start(
     state: &mut State,
     tape: &mut Tape,
 ) -> Option<ChunkStart> {
-    let (key, _) = dissection.api?;
+    let key = dissection.api?.key;
     if dissection.direction != Direction::Response || key != FETCH_SNAPSHOT_RESPONSE.key {
         return None;
     }

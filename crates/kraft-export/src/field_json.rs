@@ -155,7 +155,7 @@ impl<'a> FieldWriter<'a> {
             _ => self.begin_struct(node, json),
         }
         if spec.content == FieldContent::Response {
-            json.entry("api_version", &self.forwarded.map(|forwarded| forwarded.api.1));
+            json.entry("api_version", &self.forwarded.map(|forwarded| forwarded.api.version));
         }
         let layout = match (spec.content, spec.kind) {
             (FieldContent::Request | FieldContent::Response, _) => {

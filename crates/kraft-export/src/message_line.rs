@@ -196,8 +196,8 @@ impl<'a> MessageLine<'a> {
             }
         }
         json.entry("api", &dissection.api_name());
-        json.entry("api_key", &dissection.api.map(|(key, _)| key));
-        json.entry("api_version", &dissection.api.map(|(_, version)| version));
+        json.entry("api_key", &dissection.api.map(|api| api.key));
+        json.entry("api_version", &dissection.api.map(|api| api.version));
         if let Some(layout) = dissection.older_layout() {
             json.entry("layout_version", &layout);
         }
@@ -227,7 +227,7 @@ impl<'a> MessageLine<'a> {
         let is_request = self.dissection.direction == Direction::Request;
         json.entry("direction", if is_request { "request" } else { "response" });
         json.entry("api", &self.dissection.api_name());
-        json.entry("api_version", &self.dissection.api.map(|(_, version)| version));
+        json.entry("api_version", &self.dissection.api.map(|api| api.version));
         if let Some(layout) = self.dissection.older_layout() {
             json.entry("layout_version", &layout);
         }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_REQUEST};
 use kraft_protocol::util::{PduId, TimeDelta, Timestamp};
 
@@ -39,7 +40,7 @@ pub struct Exchange<F> {
     /// The PDU of the request.
     pub request: PduId,
     /// The API key and version.
-    pub api: (i16, i16),
+    pub api: ApiVersion,
     /// When the request was sent.
     pub sent_at: Timestamp,
     /// The size of the request in bytes.
@@ -51,7 +52,7 @@ pub struct Exchange<F> {
 impl<F> Exchange<F> {
     /// Whether the group coordinator delays the response until all members have joined (JoinGroup, SyncGroup).
     pub fn waits_for_group(&self) -> bool {
-        let (key, _) = self.api;
+        let key = self.api.key;
         api_waits_for_group(key)
     }
 }
@@ -112,7 +113,7 @@ impl<F: Default> InFlightRequests<F> {
     }
 
     /// The API key and version of the oldest pending request with this correlation id.
-    pub fn api_of(&self, correlation_id: i32) -> Option<(i16, i16)> {
+    pub fn api_of(&self, correlation_id: i32) -> Option<ApiVersion> {
         let request = self.first_with_id(correlation_id)?;
         Some(self.pending.get(&(correlation_id, request))?.api)
     }
@@ -297,7 +298,7 @@ mod tests {
                     id,
                     Exchange {
                         request: pdu,
-                        api: (PRODUCE_REQUEST.key, 0),
+                        api: ApiVersion::new(PRODUCE_REQUEST.key, 0),
                         sent_at: time,
                         length: 0,
                         fact: (),

@@ -7,6 +7,7 @@
 //! Without a known boundary, a size prefix is only a *candidate*. The host then reassembles one segment at a time, and a
 //! message that starts with a later segment replaces the candidate. So a wrong size does not swallow what follows.
 
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::util::{Direction, limits};
 
 use super::other_protocols::detect_foreign_protocol;
@@ -527,7 +528,7 @@ enum PduStart {
 struct PlausibleHeader {
     direction: Direction,
     /// The API key and version.
-    api: (i16, i16),
+    api: ApiVersion,
     /// The length of the PDU in bytes.
     length: u32,
     /// Whether the header has a client id, or the correlation id of a pending request.
@@ -539,7 +540,7 @@ pub struct ExpectedPdus<'a> {
     /// Whether the sender is the client. `None` if its role is unknown.
     pub from_client: Option<bool>,
     /// Returns the API key and version of the pending request with a correlation id, if there is one.
-    pub pending_api: &'a dyn Fn(i32) -> Option<(i16, i16)>,
+    pub pending_api: &'a dyn Fn(i32) -> Option<ApiVersion>,
 }
 
 impl ExpectedPdus<'_> {
@@ -725,7 +726,7 @@ mod tests {
         from_client: Some(false),
         pending_api: &|id| {
             if id == 7 {
-                Some((BROKER_REGISTRATION_REQUEST.key, 4))
+                Some(ApiVersion::new(BROKER_REGISTRATION_REQUEST.key, 4))
             } else {
                 None
             }

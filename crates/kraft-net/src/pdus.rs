@@ -1,6 +1,7 @@
 //! An index of all PDUs. The first pass records each PDU once, and later passes look it up by its [`PduId`].
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::util::{Direction, FrameRef, Name, NumberedList, PduId, PduRef, SearchCursor, Timestamp};
 
 use super::correlation::CorrelationIdPrefix;
@@ -9,7 +10,7 @@ use super::correlation::CorrelationIdPrefix;
 #[derive(Clone, Copy, Debug)]
 pub struct ForwardedHeader {
     /// The API key and version.
-    pub api: (i16, i16),
+    pub api: ApiVersion,
     /// The client id of the original sender.
     pub client_id: Option<Name>,
     /// The host of the original sender, according to the broker.
@@ -35,7 +36,7 @@ pub struct PduHeader {
     /// The correlation id. `None` if the PDU ends before it.
     pub correlation_id: Option<i32>,
     /// The API key and version. A response gets them from its request.
-    pub api: Option<(i16, i16)>,
+    pub api: Option<ApiVersion>,
     /// The kind of data in the PDU.
     pub kind: PduKind,
     /// The first bytes of the correlation id, if a response ends inside it.
@@ -65,7 +66,7 @@ struct PduRecord {
     frame: u32,
     /// The id of the matching request or response, or [`NO_COUNTERPART`].
     counterpart: u32,
-    api: (i16, i16),
+    api: ApiVersion,
     /// The index in [`PduIndex::broker_ids`] of the broker that a request names, or [`NO_BROKER`].
     broker: u16,
     direction: Direction,
@@ -150,7 +151,7 @@ impl PduIndex {
             time: frame.time,
             frame: frame.frame,
             counterpart: NO_COUNTERPART,
-            api: header.api.unwrap_or((-1, -1)),
+            api: header.api.unwrap_or(ApiVersion::new(-1, -1)),
             broker: NO_BROKER,
             direction: header.direction,
             kind: header.kind,
@@ -203,7 +204,7 @@ impl PduIndex {
     }
 
     /// The API key and version inside an Envelope request. Returns `None` for other PDUs.
-    pub fn forwarded_api(&self, envelope: PduId) -> Option<(i16, i16)> {
+    pub fn forwarded_api(&self, envelope: PduId) -> Option<ApiVersion> {
         Some(self.forwarded_header(envelope)?.api)
     }
 
@@ -302,7 +303,7 @@ impl PduIndex {
     }
 
     /// The API key and version of a request. Both are -1 if its header was unreadable.
-    pub fn api(&self, request: PduId) -> Option<(i16, i16)> {
+    pub fn api(&self, request: PduId) -> Option<ApiVersion> {
         Some(self.get(request)?.api)
     }
 }

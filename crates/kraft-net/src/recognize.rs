@@ -7,7 +7,7 @@
 use kraft_protocol::bytes::{ByteReader, Severity, StopReason, StructView, Tape, TapeEvent};
 use kraft_protocol::decode::decode;
 use kraft_protocol::schema::messages::*;
-use kraft_protocol::schema::{Api, api, header, removed_in_kafka_4};
+use kraft_protocol::schema::{Api, ApiVersion, api, header, removed_in_kafka_4};
 use kraft_protocol::util::Direction;
 use kraft_protocol::views::{ProduceRequest, View};
 
@@ -85,11 +85,11 @@ pub enum RequestLikelihood {
 }
 
 /// The API key and version of a request that starts with its size prefix. Returns `None` if they were not captured.
-pub(super) fn api_key_and_version(request: &[u8]) -> Option<(i16, i16)> {
+pub(super) fn api_key_and_version(request: &[u8]) -> Option<ApiVersion> {
     let [key_high, key_low, version_high, version_low] = *request.get(4..)?.first_chunk()?;
     let key = i16::from_be_bytes([key_high, key_low]);
     let version = i16::from_be_bytes([version_high, version_low]);
-    Some((key, version))
+    Some(ApiVersion::new(key, version))
 }
 
 /// How likely it is that a PDU is a request. `captured` starts with the size prefix, and `length` is the length of the
@@ -98,7 +98,7 @@ pub fn request_likelihood(captured: &[u8], length: u32) -> RequestLikelihood {
     let Some(client_id) = captured.get(CLIENT_ID_OFFSET as usize..) else {
         return RequestLikelihood::None;
     };
-    let Some((key, version)) = api_key_and_version(captured) else {
+    let Some(ApiVersion { key, version }) = api_key_and_version(captured) else {
         return RequestLikelihood::None;
     };
     let Some(api) = api(key) else {
@@ -270,19 +270,19 @@ struct RequestCandidate<'a> {
 
 impl RequestCandidate<'_> {
     fn is_valid(&self, tape: &mut Tape) -> bool {
-        let Some((key, version)) = api_key_and_version(self.bytes) else {
+        let Some(ApiVersion { key, version }) = api_key_and_version(self.bytes) else {
             return false;
         };
         // The body of a newer version is evidence if it fits the newest layout, and no counterevidence if it does not.
         let layout = api(key).and_then(|api| api.layout_for(version));
-        if layout.is_some_and(|layout| self.is_valid_as((key, layout), tape)) {
+        if layout.is_some_and(|layout| self.is_valid_as(ApiVersion::new(key, layout), tape)) {
             return true;
         }
-        layout != Some(version) && self.is_valid_as((key, version), tape)
+        layout != Some(version) && self.is_valid_as(ApiVersion::new(key, version), tape)
     }
 
     /// Whether the bytes are a request with this API key and version. Of an unknown version, only the header counts.
-    fn is_valid_as(&self, (key, version): (i16, i16), tape: &mut Tape) -> bool {
+    fn is_valid_as(&self, ApiVersion { key, version }: ApiVersion, tape: &mut Tape) -> bool {
         tape.clear();
         let mut reader = ByteReader::new(self.bytes, self.length);
         if reader.array::<4>().is_err() {
@@ -337,7 +337,8 @@ impl RequestCandidate<'_> {
         if self.sender.may_be_server() {
             // Some responses look like requests: a topic name is read as the client id. A few even pass as complete
             // requests, but never as a current consumer's or as flexible ones, unless the body is all zeros.
-            let is_of_consumer = CONSUMER_KEYS.contains(&key) && removed_in_kafka_4((key, version)).is_none();
+            let is_of_consumer =
+                CONSUMER_KEYS.contains(&key) && removed_in_kafka_4(ApiVersion::new(key, version)).is_none();
             let is_unmistakable = body.flexible.contains(version) || is_of_consumer;
             let is_request = is_unmistakable || (is_exact && self.sender == SenderRole::LikelyClient);
             let has_content = body_bytes.iter().any(|byte| *byte != 0);
@@ -360,7 +361,7 @@ impl RequestCandidate<'_> {
 /// Whether a segment that ends before the client id starts a request. With so few bytes, only the usual first requests
 /// of a broker are accepted.
 fn is_start_of_first_request(bytes: &[u8], size: u32) -> bool {
-    let Some((key, version)) = api_key_and_version(bytes) else {
+    let Some(ApiVersion { key, version }) = api_key_and_version(bytes) else {
         return false;
     };
     size <= MAX_SPLIT_REQUEST_SIZE
@@ -389,7 +390,7 @@ fn has_error(tape: &Tape) -> bool {
 }
 
 /// Whether the first bytes of a PDU of `length` bytes are a valid message with this API key and version, or the start of one.
-pub(super) fn is_valid_so_far(captured: &[u8], length: u32, direction: Direction, api: (i16, i16)) -> bool {
+pub(super) fn is_valid_so_far(captured: &[u8], length: u32, direction: Direction, api: ApiVersion) -> bool {
     let prefix = &captured[..captured.len().min(length as usize).min(PREFIX_LENGTH)];
     decode_prefix(prefix, length, direction, api, &mut Tape::new())
 }
@@ -399,7 +400,7 @@ fn decode_prefix(
     prefix: &[u8],
     length: u32,
     direction: Direction,
-    (key, version): (i16, i16),
+    ApiVersion { key, version }: ApiVersion,
     tape: &mut Tape,
 ) -> bool {
     tape.clear();
@@ -474,7 +475,7 @@ fn is_produce(bytes: &[u8], max_size: u32, tape: &mut Tape) -> bool {
 /// byte of that batch, the request must have a client id.
 fn is_valid_up_to_first_batch(prefix: &[u8], length: u32, version: i16, tape: &mut Tape) -> bool {
     let likelihood = request_likelihood(prefix, length);
-    let api = (PRODUCE_REQUEST.key, version);
+    let api = ApiVersion::new(PRODUCE_REQUEST.key, version);
     if likelihood == RequestLikelihood::None || !decode_prefix(prefix, length, Direction::Request, api, tape) {
         return false;
     }

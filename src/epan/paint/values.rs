@@ -7,7 +7,7 @@ use kraft_net::SIZE_PREFIX_LENGTH;
 use kraft_protocol::bytes::{ByteRange, FieldNode, FieldValue, FoundValue};
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::schema::values::{ValueNames, reserved_directory};
-use kraft_protocol::schema::{FieldSpec, FieldStyle, FieldType, FilterId, FilterType, FilterValue};
+use kraft_protocol::schema::{ApiVersion, FieldSpec, FieldStyle, FieldType, FilterId, FilterType, FilterValue};
 use kraft_protocol::summary;
 use kraft_protocol::util::text;
 
@@ -114,7 +114,7 @@ pub(super) fn set_label(
 }
 
 /// The API key and version that a header belongs to. Any but the one behind the size prefix is inside an Envelope.
-fn api_of_header(header: &FieldNode, pdu: &AnnotatedPdu) -> Option<(i16, i16)> {
+fn api_of_header(header: &FieldNode, pdu: &AnnotatedPdu) -> Option<ApiVersion> {
     if header.range.at == SIZE_PREFIX_LENGTH {
         pdu.dissection.api
     } else {

@@ -4,6 +4,7 @@ use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_protocol::bytes::{FieldId, StructView, Tape};
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::redact::{MessageCleaner, Pseudonyms, names_in};
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, SASL_AUTHENTICATE_RESPONSE, SASL_HANDSHAKE_REQUEST};
 use kraft_protocol::util::Direction;
 use kraft_report::Narrowing;
@@ -88,7 +89,8 @@ impl PduObserver for NameCollector {
 fn is_success(dissection: &Dissection, pdu: &Pdu, tape: &Tape) -> bool {
     const SASL_ERROR: FieldId = SASL_AUTHENTICATE_RESPONSE.id_of("ErrorCode");
 
-    let (Direction::Response, Some((key, _)), Some(body)) = (dissection.direction, dissection.api, dissection.body)
+    let (Direction::Response, Some(ApiVersion { key, .. }), Some(body)) =
+        (dissection.direction, dissection.api, dissection.body)
     else {
         return false;
     };

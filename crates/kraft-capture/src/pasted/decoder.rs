@@ -8,7 +8,7 @@ use kraft_net::{MAX_SIZE, Side};
 use kraft_protocol::bytes::{ByteRange, Severity, Tape};
 use kraft_protocol::decode::{RecordsWanted, sasl};
 use kraft_protocol::object_tree::TREE_BUDGET;
-use kraft_protocol::schema::{self, find_api, header};
+use kraft_protocol::schema::{self, ApiVersion, find_api, header};
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, Timestamp};
 
 use super::foreign_bytes::hide_foreign_bytes;
@@ -51,7 +51,7 @@ pub fn decode(bytes: &[u8]) -> Decoded {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Decoder {
     has_size_prefixes: Option<bool>,
-    response_api: Option<(i16, i16)>,
+    response_api: Option<ApiVersion>,
     has_only_requests: bool,
     part: Option<MessagePart>,
 }
@@ -101,7 +101,7 @@ impl Decoder {
         let known = find_api(api)?;
         let checked = known.versions().require(known.name, version);
         checked.map_err(|text| io::Error::new(ErrorKind::InvalidInput, text))?;
-        self.response_api = Some((known.request.key, version));
+        self.response_api = Some(ApiVersion::new(known.request.key, version));
         Ok(self)
     }
 
@@ -160,7 +160,7 @@ enum NextMessage {
     /// A response whose request was in the input, or that matches none of the pending ones.
     Response,
     /// A response whose API and version the user has named.
-    NamedResponse((i16, i16)),
+    NamedResponse(ApiVersion),
     SaslToken,
     Unknown,
 }
@@ -281,7 +281,7 @@ impl PastedConversation {
     }
 
     /// The API of the pending request whose correlation id is at the start of `content`.
-    fn pending_api(&self, content: &[u8]) -> Option<(i16, i16)> {
+    fn pending_api(&self, content: &[u8]) -> Option<ApiVersion> {
         let state = self.analysis.state();
         let exchanges = &state.connection(self.connection).exchanges;
         state
@@ -290,7 +290,7 @@ impl PastedConversation {
             .api(exchanges.first_with_id(guess::first_i32(content)?)?)
     }
 
-    fn api_of_response(&self, content: &[u8]) -> Option<(i16, i16)> {
+    fn api_of_response(&self, content: &[u8]) -> Option<ApiVersion> {
         self.pending_api(content).or(self.options.response_api)
     }
 
@@ -355,7 +355,7 @@ impl PastedConversation {
             self.json = Some(Err(error));
         }
 
-        if let (NextMessage::Request, Some((key, version))) = (next, dissection.api) {
+        if let (NextMessage::Request, Some(ApiVersion { key, version })) = (next, dissection.api) {
             self.expects_tokens = schema::api(key).is_some_and(|api| api.quirks.raw_tokens_follow.contains(version));
         }
         let mut message =
@@ -407,7 +407,7 @@ impl PastedConversation {
     }
 
     /// Gives the analysis a request of which only the start was captured, so that nothing is assumed about its body.
-    fn add_missing_request(&mut self, (key, version): (i16, i16), correlation_id: &[u8]) {
+    fn add_missing_request(&mut self, ApiVersion { key, version }: ApiVersion, correlation_id: &[u8]) {
         const SIZE: u32 = 100;
         let start = [
             &SIZE.to_be_bytes()[..],
@@ -439,7 +439,7 @@ impl PastedConversation {
         if dissection.body.is_some() || message.kind == DecodedKind::SaslToken || !message.diagnostics.is_empty() {
             return;
         }
-        let Some((key, version)) = dissection.api else {
+        let Some(ApiVersion { key, version }) = dissection.api else {
             let id = guess::first_i32(&bytes[PREFIX_LENGTH..]).unwrap_or_default();
             let text = format!("correlation_id: no request before this response is waiting with the id {id}");
             message.add(error("unknown_correlation_id", ByteRange { at: 4, len: 4 }, &text));
@@ -468,7 +468,7 @@ fn suspect_header(dissection: &Dissection, content: &[u8], message: &mut Decoded
     let Some(other) = guess::other_header(content, dissection.direction, api) else {
         return;
     };
-    let (_, expected) = header::spec_and_version(dissection.direction, api.0, api.1);
+    let (_, expected) = header::spec_and_version(dissection.direction, api.key, api.version);
     let difference = match (dissection.direction, other.version) {
         (Direction::Request, 0) => "has no client id",
         (Direction::Request, 1) if expected == 0 => "has a client id",

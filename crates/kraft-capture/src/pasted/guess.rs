@@ -5,7 +5,7 @@ use kraft_net::{MAX_SIZE, RequestLikelihood, client_id_likelihood, may_start_req
 use kraft_protocol::bytes::{ByteReader, FieldId, Tape, TapeEvent, is_sound};
 use kraft_protocol::decode::decode;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
-use kraft_protocol::schema::{self, error_codes, header};
+use kraft_protocol::schema::{self, ApiVersion, error_codes, header};
 use kraft_protocol::util::Direction;
 
 /// The length of a size prefix in bytes.
@@ -25,14 +25,14 @@ pub(crate) fn plausible_size(bytes: &[u8]) -> Option<usize> {
 }
 
 /// The API key and version, if `bytes` are a request.
-pub(crate) fn request_api(bytes: &[u8]) -> Option<(i16, i16)> {
+pub(crate) fn request_api(bytes: &[u8]) -> Option<ApiVersion> {
     let both = first_i32(bytes)?;
-    Some(((both >> 16) as i16, both as i16))
+    Some(ApiVersion::new((both >> 16) as i16, both as i16))
 }
 
 /// Decodes a header and a body without records. Returns their length, or `None` if they are malformed or unknown.
-fn decode_trial(bytes: &[u8], direction: Direction, api: (i16, i16), tape: &mut Tape) -> Option<usize> {
-    let (_, header_version) = header::spec_and_version(direction, api.0, api.1);
+fn decode_trial(bytes: &[u8], direction: Direction, api: ApiVersion, tape: &mut Tape) -> Option<usize> {
+    let (_, header_version) = header::spec_and_version(direction, api.key, api.version);
     let (_, length) = decode_with_header(header_version, bytes, direction, api, tape)?;
     Some(length)
 }
@@ -43,7 +43,7 @@ fn decode_with_header(
     header_version: i16,
     bytes: &[u8],
     direction: Direction,
-    (key, version): (i16, i16),
+    ApiVersion { key, version }: ApiVersion,
     tape: &mut Tape,
 ) -> Option<(u32, usize)> {
     let message = schema::api(key)?.message(direction);
@@ -73,7 +73,7 @@ pub(crate) struct OtherHeader {
 }
 
 /// Finds the header version with which `bytes` are exactly one message, if they are not with the right one.
-pub(crate) fn other_header(bytes: &[u8], direction: Direction, api: (i16, i16)) -> Option<OtherHeader> {
+pub(crate) fn other_header(bytes: &[u8], direction: Direction, api: ApiVersion) -> Option<OtherHeader> {
     let length = match direction {
         Direction::Request => decode_trial(bytes, direction, api, &mut Tape::new()),
         Direction::Response => response_length(bytes, api),
@@ -81,7 +81,7 @@ pub(crate) fn other_header(bytes: &[u8], direction: Direction, api: (i16, i16)) 
     if length == Some(bytes.len()) {
         return None;
     }
-    let (header, _) = header::spec_and_version(direction, api.0, api.1);
+    let (header, _) = header::spec_and_version(direction, api.key, api.version);
     for version in (0..=header.versions.last).rev() {
         let mut tape = Tape::new();
         let Some((size, other_length)) = decode_with_header(version, bytes, direction, api, &mut tape) else {
@@ -107,12 +107,12 @@ pub(crate) fn request_length(bytes: &[u8]) -> Option<usize> {
 }
 
 /// The length of the well-formed response to `api` at the start of `bytes`, if there is one.
-pub(crate) fn response_length(bytes: &[u8], api: (i16, i16)) -> Option<usize> {
+pub(crate) fn response_length(bytes: &[u8], api: ApiVersion) -> Option<usize> {
     const UNSUPPORTED_VERSION: [u8; 2] = (error_codes::code("UNSUPPORTED_VERSION") as i16).to_be_bytes();
-    let (key, _) = api;
+    let key = api.key;
     // The error code follows the correlation id.
     let is_in_v0 = schema::api(key)?.quirks.error_response_in_v0 && bytes.get(4..6) == Some(&UNSUPPORTED_VERSION);
-    let api = if is_in_v0 { (key, 0) } else { api };
+    let api = if is_in_v0 { ApiVersion::new(key, 0) } else { api };
     decode_trial(bytes, Direction::Response, api, &mut Tape::new())
 }
 
@@ -128,7 +128,8 @@ pub(crate) fn has_whole_header(bytes: &[u8]) -> bool {
         // The oldest header ends before the client id.
         return bytes.len() >= CLIENT_ID_AT;
     };
-    let has_no_client_id = request_api(bytes).is_some_and(|(key, version)| header::request_version(key, version) == 0);
+    let has_no_client_id =
+        request_api(bytes).is_some_and(|ApiVersion { key, version }| header::request_version(key, version) == 0);
     has_no_client_id || usize::try_from(i16::from_be_bytes(*length)).unwrap_or(0) <= rest.len()
 }
 
@@ -142,11 +143,11 @@ fn possible_requests(input: &[u8]) -> impl Iterator<Item = &[u8]> {
 /// Whether `input`, which may have a size prefix, starts with a request of a known API.
 pub(crate) fn starts_with_request(input: &[u8]) -> bool {
     possible_requests(input).any(|bytes| {
-        let Some((key, version)) = request_api(bytes) else {
+        let Some(ApiVersion { key, version }) = request_api(bytes) else {
             return false;
         };
         // The length of a batch or a number of topics also reads as Produce v0, but no partition follows it.
-        let is_chance = key == PRODUCE_REQUEST.key && !has_produced_partition(bytes, (key, version));
+        let is_chance = key == PRODUCE_REQUEST.key && !has_produced_partition(bytes, ApiVersion::new(key, version));
         schema::api(key).is_some() && !is_chance
     })
 }
@@ -154,7 +155,7 @@ pub(crate) fn starts_with_request(input: &[u8]) -> bool {
 /// Whether `input`, which may have a size prefix, starts with a request that has a secret field.
 pub(crate) fn starts_with_secret_request(input: &[u8]) -> bool {
     let mut apis = possible_requests(input).filter_map(request_api);
-    apis.any(|(key, _)| schema::api(key).is_some_and(|api| api.request.secret))
+    apis.any(|ApiVersion { key, .. }| schema::api(key).is_some_and(|api| api.request.secret))
 }
 
 /// Whether `bytes` start like a request, which may be malformed or of an unknown API.
@@ -166,14 +167,14 @@ pub(crate) fn looks_like_request(bytes: &[u8]) -> bool {
         return true;
     }
     // A correlation id below 65536 reads as the API key of Produce, and a run of zeros as its body.
-    if api.0 == PRODUCE_REQUEST.key {
+    if api.key == PRODUCE_REQUEST.key {
         return has_produced_partition(bytes, api);
     }
     may_start_request(&[&[0; PREFIX_LENGTH], &bytes[..4]].concat())
 }
 
 /// Whether `bytes` can be decoded as a Produce request up to its first partition.
-fn has_produced_partition(bytes: &[u8], api: (i16, i16)) -> bool {
+fn has_produced_partition(bytes: &[u8], api: ApiVersion) -> bool {
     const INDEX: FieldId = PRODUCE_REQUEST.id_of("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Index");
     let mut tape = Tape::new();
     decode_trial(bytes, Direction::Request, api, &mut tape);
@@ -183,7 +184,7 @@ fn has_produced_partition(bytes: &[u8], api: (i16, i16)) -> bool {
 
 /// Guesses whether the whole `input` has size prefixes. `response_api` is the API of its responses, if the user has
 /// named one. The strongest evidence is tried first.
-pub(crate) fn has_size_prefixes(input: &[u8], response_api: Option<(i16, i16)>) -> bool {
+pub(crate) fn has_size_prefixes(input: &[u8], response_api: Option<ApiVersion>) -> bool {
     let Some(after_prefix) = input.get(PREFIX_LENGTH..) else {
         return true;
     };

@@ -324,7 +324,7 @@ impl<'a> EventContext<'a> {
     /// Whether the pending request is ApiVersions. Kafka responds to it even before SASL authentication.
     pub(crate) fn asks_versions(&self) -> bool {
         self.pending_request()
-            .is_some_and(|call| call.api.0 == API_VERSIONS_REQUEST.key)
+            .is_some_and(|call| call.api.key == API_VERSIONS_REQUEST.key)
     }
 
     /// Whether the pending request went to a controller that does not support its API. A controller then closes the
@@ -335,7 +335,7 @@ impl<'a> EventContext<'a> {
             .and_then(|connection| connection.session.api_versions.as_ref());
         offer
             .zip(self.pending_request())
-            .is_some_and(|(offer, call)| offer.is_controller_listener() && !offer.supports(call.api.0))
+            .is_some_and(|(offer, call)| offer.is_controller_listener() && !offer.supports(call.api.key))
     }
 
     /// Whether the client is known to have sent no ApiVersions request on any connection. Some clients only send it on

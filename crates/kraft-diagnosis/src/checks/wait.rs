@@ -39,7 +39,7 @@ impl Wait {
         now: Timestamp,
         state: &State,
     ) -> Option<Wait> {
-        let allowed = connection.fetch.max_wait_of(request.api.0);
+        let allowed = connection.fetch.max_wait_of(request.api.key);
         let began = connection.readable_at(request.fact.first_byte_at) + allowed;
         let is_slow = now - began >= SlowRequests::THRESHOLD;
         if !is_slow || request.waits_for_group() || !connection.is_complete_since(request.sent_at) {

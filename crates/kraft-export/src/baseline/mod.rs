@@ -14,13 +14,13 @@ use foldhash::{HashMap, HashSet};
 use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_protocol::bytes::{StructView, Tape, WorkBudget};
 use kraft_protocol::decode::records::{BatchError, RecordCursor, batch_headers};
-use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::{
     ADD_OFFSETS_TO_TXN_REQUEST, ADD_PARTITIONS_TO_TXN_REQUEST, API_VERSIONS_REQUEST,
     GET_TELEMETRY_SUBSCRIPTIONS_REQUEST, HEARTBEAT_REQUEST, LEAVE_GROUP_REQUEST, LIST_OFFSETS_REQUEST,
     OFFSET_FOR_LEADER_EPOCH_REQUEST, PRODUCE_REQUEST, PUSH_TELEMETRY_REQUEST, SASL_AUTHENTICATE_REQUEST,
     SASL_HANDSHAKE_REQUEST, SHARE_ACKNOWLEDGE_REQUEST,
 };
+use kraft_protocol::schema::{ApiVersion, MessageSpec};
 use kraft_protocol::util::{Direction, Name, NameKind, PduId, limits};
 use kraft_protocol::views::{Body, BrokerRegistrationRequest, OffsetFetchRequest, View};
 use kraft_report::not_read::{describe_once, describe_oversized_messages, describe_undecoded};
@@ -163,7 +163,7 @@ impl BaselineBuilder {
             Direction::Request => dissection.id,
             Direction::Response => dissection.request,
         };
-        let (Some(id), Some((key, version))) = (request_id, dissection.api) else {
+        let (Some(id), Some(ApiVersion { key, version })) = (request_id, dissection.api) else {
             return;
         };
         let request = SentRequest {

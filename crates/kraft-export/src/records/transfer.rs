@@ -109,7 +109,7 @@ pub(super) enum Delivery {
 /// The direction of the records in a message; `None` unless its type can have records from a client, or records
 /// that a client reads.
 pub fn record_direction(dissection: &Dissection, pdu: &Pdu, state: &State) -> Option<RecordDirection> {
-    let (key, _) = dissection.api?;
+    let key = dissection.api?.key;
     let is_response = dissection.request.is_some();
     if key == PRODUCE_REQUEST.key && !is_response {
         return Some(RecordDirection::Produce);

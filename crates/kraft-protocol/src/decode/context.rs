@@ -1,7 +1,7 @@
 //! The types that the decoders of messages, nested messages and records share.
 
 use crate::bytes::{BatchPart, ByteReader, Tape};
-use crate::schema::MessageSpec;
+use crate::schema::{ApiVersion, MessageSpec};
 use crate::util::NameTable;
 
 /// The signature of [`decode_with_context`](super::message::decode_with_context). Messages contain records and nested
@@ -19,7 +19,7 @@ pub struct DecodeContext<'n> {
     /// The names of topic ids, as far as the capture has revealed them.
     pub names: Option<&'n NameTable>,
     /// For an Envelope response: API key and version of the request inside the Envelope request.
-    pub forwarded_api: Option<(i16, i16)>,
+    pub forwarded_api: Option<ApiVersion>,
     /// Returns which records are needed. Finding that out takes time, so it is only called for messages with records.
     pub records_wanted: fn() -> RecordsWanted,
     /// Whether the message is nested in another one. If so, an Envelope inside it is not decoded.
@@ -33,7 +33,7 @@ pub struct DecodeContext<'n> {
     /// Output: the request or response inside an Envelope, if it could be decoded.
     pub forwarded: Option<ForwardedMessage>,
     /// Output: the API key and version of the message inside an Envelope, if it could not be decoded.
-    pub undecoded_api: Option<(i16, i16)>,
+    pub undecoded_api: Option<ApiVersion>,
     /// Whether bytes that cannot be decoded may be secret. Always the case in a message with secret fields.
     pub may_contain_secrets: bool,
 }
@@ -131,7 +131,7 @@ impl RecordsWanted {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ForwardedMessage {
     /// API key and version.
-    pub api: (i16, i16),
+    pub api: ApiVersion,
     /// The schema of the message.
     pub message: &'static MessageSpec,
 }
@@ -139,7 +139,7 @@ pub struct ForwardedMessage {
 impl ForwardedMessage {
     /// The version whose layout was used in place of an unknown one; `None` if the version is known.
     pub fn older_layout(&self) -> Option<i16> {
-        let (_, version) = self.api;
+        let version = self.api.version;
         let newest = self.message.versions.last;
         (version > newest).then_some(newest)
     }

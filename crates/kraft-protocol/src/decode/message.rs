@@ -15,7 +15,7 @@ use crate::bytes::{
     zigzag_decode,
 };
 use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE;
-use crate::schema::{CoordinatorTopic, FieldContent, MessageSpec, header};
+use crate::schema::{ApiVersion, CoordinatorTopic, FieldContent, MessageSpec, header};
 use crate::util::Direction;
 
 /// The name of the topic with the metadata log (Kafka's `Topic.CLUSTER_METADATA_TOPIC_NAME`).
@@ -449,7 +449,7 @@ impl MessageDecoder<'_, '_, '_> {
     }
 
     /// Decodes the message inside an Envelope. Returns whether that succeeded.
-    fn decode_forwarded(&mut self, direction: Direction, api: Option<(i16, i16)>, reader: &mut ByteReader) -> bool {
+    fn decode_forwarded(&mut self, direction: Direction, api: Option<ApiVersion>, reader: &mut ByteReader) -> bool {
         let Some(api) = api else { return false };
         self.context.forwarded = self.nested(reader).decode_with_header(direction, api);
         if self.context.forwarded.is_none() {

@@ -7,7 +7,7 @@ use super::context::{DecodeContext, DecodeMessageFn, ForwardedMessage};
 use super::newer::NewerBody;
 use crate::bytes::{ByteRange, ByteReader, Fault, FieldId, Tape, TapeEvent};
 use crate::schema::messages::VERSIONED;
-use crate::schema::{self, MessageSpec, header};
+use crate::schema::{self, ApiVersion, MessageSpec, header};
 use crate::util::Direction;
 
 /// Decodes one nested message. After a failure, the caller must rewind the tape.
@@ -90,7 +90,7 @@ impl NestedMessage<'_, '_> {
     pub(super) fn decode_with_header(
         mut self,
         direction: Direction,
-        (key, version): (i16, i16),
+        ApiVersion { key, version }: ApiVersion,
     ) -> Option<ForwardedMessage> {
         let api = schema::api(key)?;
         let message = api.message(direction);
@@ -111,7 +111,7 @@ impl NestedMessage<'_, '_> {
                 .add_fault(header::API_VERSION, at, len, Fault::OlderLayout { version, layout });
         }
         Some(ForwardedMessage {
-            api: (key, version),
+            api: ApiVersion::new(key, version),
             message,
         })
     }
@@ -132,8 +132,8 @@ impl NestedMessage<'_, '_> {
 }
 
 /// The API key and version with which a request starts.
-pub(super) fn peek_api(mut request: ByteReader) -> Option<(i16, i16)> {
+pub(super) fn peek_api(mut request: ByteReader) -> Option<ApiVersion> {
     let key = i16::from_be_bytes(request.array().ok()?);
     let version = i16::from_be_bytes(request.array().ok()?);
-    Some((key, version))
+    Some(ApiVersion::new(key, version))
 }

@@ -5,7 +5,7 @@ use super::message::{decode, decode_with_context};
 use super::newer::NewerBody;
 use crate::bytes::{ByteReader, Fault, FieldValue, StopReason, StructView, Tape, is_sound};
 use crate::schema::messages::FRAME;
-use crate::schema::{self, Api, MessageSpec, error_codes, header};
+use crate::schema::{self, Api, ApiVersion, MessageSpec, error_codes, header};
 use crate::util::Direction;
 use crate::views::AnyMessage;
 
@@ -54,12 +54,12 @@ pub fn decode_size_prefix(reader: &mut ByteReader, tape: &mut Tape) -> bool {
 /// Faults are on the tape, after all the fields before them.
 pub fn decode_header_and_body(
     direction: Direction,
-    api: Option<(i16, i16)>,
+    api: Option<ApiVersion>,
     context: &mut DecodeContext,
     reader: &mut ByteReader,
     tape: &mut Tape,
 ) -> Option<DecodedBody> {
-    let (key, version) = api.unwrap_or((-1, -1));
+    let ApiVersion { key, version } = api.unwrap_or(ApiVersion::new(-1, -1));
     let (header, header_version) = header::spec_and_version(direction, key, version);
     let mut header_context = DecodeContext {
         may_contain_secrets: context.may_contain_secrets,

@@ -72,6 +72,22 @@ const fn expect_utf8(text: &std::ffi::CStr) -> &str {
     }
 }
 
+/// An API with one of its versions, as a request header has them. Either may be unknown to the schema.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ApiVersion {
+    /// The API key.
+    pub key: i16,
+    /// The version of that API.
+    pub version: i16,
+}
+
+impl ApiVersion {
+    /// This version of the API with this key.
+    pub const fn new(key: i16, version: i16) -> ApiVersion {
+        ApiVersion { key, version }
+    }
+}
+
 /// The API with this key, or `None` if the schema does not have it.
 #[inline]
 pub fn api(key: i16) -> Option<&'static Api> {
@@ -80,12 +96,12 @@ pub fn api(key: i16) -> Option<&'static Api> {
 
 /// Whether a message with this API key and version never shows its strings and bytes: the version is newer than the
 /// schema, and the API [carries secrets](Api::carries_secrets).
-pub fn hides_strings((key, version): (i16, i16)) -> bool {
+pub fn hides_strings(ApiVersion { key, version }: ApiVersion) -> bool {
     api(key).is_some_and(|api| version > api.versions().last && api.carries_secrets())
 }
 
 /// If Kafka 4 has removed this version of the API with this key, returns the lowest version that it accepts.
-pub fn removed_in_kafka_4((key, version): (i16, i16)) -> Option<i16> {
+pub fn removed_in_kafka_4(ApiVersion { key, version }: ApiVersion) -> Option<i16> {
     let lowest = api(key)?.lowest_in_kafka_4;
     if (0..lowest).contains(&version) {
         Some(lowest)

@@ -3,11 +3,12 @@
 use super::phrases;
 use crate::bytes::StructView;
 use crate::schema;
+use crate::schema::ApiVersion;
 use crate::util::text::write_number;
 use crate::views::Body;
 
 /// Writes an API key and its version: `BrokerRegistration v4`, or `API key 200 v1`.
-pub fn write_api((key, version): (i16, i16), out: &mut String) {
+pub fn write_api(ApiVersion { key, version }: ApiVersion, out: &mut String) {
     if let Some(api) = schema::api(key) {
         out.push_str(api.name);
     } else {
@@ -20,10 +21,11 @@ pub fn write_api((key, version): (i16, i16), out: &mut String) {
 
 /// Writes `Request Header: BrokerRegistration v4, correlation ID 1, client ID kafka-3`, as far as that is known. A
 /// response has the API key and version of its request, `requested`.
-pub fn write_header(view: StructView, requested: Option<(i16, i16)>, out: &mut String) {
+pub fn write_header(view: StructView, requested: Option<ApiVersion>, out: &mut String) {
     let (title, api, correlation_id, client_id) = match Body::new(view) {
         Body::RequestHeader(header) => {
             let api = header.request_api_key().zip(header.request_api_version());
+            let api = api.map(|(key, version)| ApiVersion { key, version });
             ("Request Header", api, header.correlation_id(), header.client_id())
         }
         Body::ResponseHeader(header) => ("Response Header", requested, header.correlation_id(), None),

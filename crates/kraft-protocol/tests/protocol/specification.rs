@@ -4,12 +4,13 @@
 use kraft_protocol::bytes::{ByteReader, Tape};
 use kraft_protocol::decode::{DecodeContext, decode_header_and_body, decode_size_prefix};
 use kraft_protocol::object_tree::{ObjectTreeBuilder, TREE_BUDGET, write_fields};
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::util::Direction;
 use kraft_testing::samples::{REQUEST, RESPONSE, request_tree, response_tree};
 use kraft_testing::wire::from_hex;
 
 /// BrokerRegistration v4.
-const API: Option<(i16, i16)> = Some((62, 4));
+const API: Option<ApiVersion> = Some(ApiVersion::new(62, 4));
 
 #[test]
 fn the_request_has_the_object_tree_of_the_specification_page() {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use kraft_analysis::Analysis;
 use kraft_diagnosis::Diagnosis;
 use kraft_protocol::schema;
+use kraft_protocol::schema::ApiVersion;
 use kraft_state::{Coverage, State};
 
 use super::entries::{EntryBuilder, EntryRoom};
@@ -226,15 +227,23 @@ impl CaptureSummary {
 /// The versions that were read with an older layout, in the order of their API keys.
 fn newer_versions(state: &State) -> Vec<NewerVersion> {
     let counts = state.capture.coverage.older_layouts.iter();
-    let versions = counts.filter_map(|(&(key, api_version), &messages)| {
-        let api = schema::api(key)?;
-        Some(NewerVersion {
-            api: api.name.to_owned(),
-            api_version,
-            layout_version: api.versions().last,
-            messages,
-            strings_hidden: api.carries_secrets(),
-        })
-    });
+    let versions = counts.filter_map(
+        |(
+            &ApiVersion {
+                key,
+                version: api_version,
+            },
+            &messages,
+        )| {
+            let api = schema::api(key)?;
+            Some(NewerVersion {
+                api: api.name.to_owned(),
+                api_version,
+                layout_version: api.versions().last,
+                messages,
+                strings_hidden: api.carries_secrets(),
+            })
+        },
+    );
     versions.collect()
 }

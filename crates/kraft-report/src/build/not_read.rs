@@ -4,6 +4,7 @@ use kraft_analysis::Analysis;
 use kraft_diagnosis::{Sentence, say};
 use kraft_net::tls::DecryptionFailure;
 use kraft_protocol::schema;
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::util::{Name, NameTable, Overflow, limits};
 use kraft_state::{ByteAccount, Frontend, State, TlsHint, UnreadBytes, UnreadExample, UnreadReason, tls_servers};
 
@@ -493,7 +494,9 @@ impl NotReadList<'_> {
     }
 
     fn add_unknown_apis(&mut self, count: u64, first: UnreadExample) {
-        let Some((key, version)) = first.api else { return };
+        let Some(ApiVersion { key, version }) = first.api else {
+            return;
+        };
         let api: Sentence = match schema::api(key) {
             Some(api) => api.name.into(),
             None => say!("API key {key}", key),

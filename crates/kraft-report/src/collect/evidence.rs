@@ -9,6 +9,7 @@ use kraft_diagnosis::{
     node_id, say,
 };
 use kraft_protocol::schema;
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, OrderBy, PduId, RedactableText};
 use kraft_state::facts::ClientKey;
 use kraft_state::{Change, OriginalsOnly, Requester, State};
@@ -50,7 +51,7 @@ struct MessageClass {
     /// Distinguishes two processes on one host that have the same client id.
     requester: Option<Requester>,
     server: Endpoint,
-    api: Option<(i16, i16)>,
+    api: Option<ApiVersion>,
     is_request: bool,
     error: Option<i16>,
     has_records: bool,
@@ -516,7 +517,7 @@ impl MessageDigest {
     fn describe(&self, state: &State) -> Sentence {
         let half = if self.class.is_request { " request" } else { " response" };
         let api = match self.class.api {
-            Some((key, version)) => match schema::api(key) {
+            Some(ApiVersion { key, version }) => match schema::api(key) {
                 Some(api) => say!("{api} v{version}", api = api.name, version),
                 None => say!("API key {key} v{version}", key, version),
             },

@@ -8,6 +8,7 @@ use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_diagnosis::{Episode, PduOrFrame};
 use kraft_net::{ForwardedHeader, PduKind, api_waits_for_group};
 use kraft_protocol::bytes::{StructView, Tape};
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::schema::messages::{FETCH_REQUEST, OFFSET_FETCH_REQUEST, PRODUCE_RESPONSE};
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, PduId, TimeDelta, Timestamp};
 use kraft_state::facts::group::is_member_api;
@@ -22,7 +23,7 @@ pub struct TappedPdu {
     /// The request, if the PDU is a response and its request was captured.
     pub(crate) request: Option<PduId>,
     /// The API key and version.
-    pub api: Option<(i16, i16)>,
+    pub api: Option<ApiVersion>,
     /// Whether the PDU is a request or a response.
     pub(crate) direction: Direction,
     pub(crate) connection: ConnectionId,
@@ -99,7 +100,7 @@ impl TappedPdu {
 
     /// The API key. Returns `None` for an unreadable request, and for a response without a request.
     pub(crate) fn api_key(&self) -> Option<i16> {
-        self.api.map(|(key, _)| key)
+        self.api.map(|api| api.key)
     }
 
     /// The sender and the API key of the request, or of the one inside it if this is a response to an Envelope.
@@ -111,7 +112,7 @@ impl TappedPdu {
             host: header.client_host,
             id: header.client_id,
         };
-        Some((client, header.api.0))
+        Some((client, header.api.key))
     }
 
     /// The latency of the request that this response completes, excluding its long poll and its time queued behind one.

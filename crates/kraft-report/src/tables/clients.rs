@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use kraft_protocol::bytes::WorkBudget;
 use kraft_protocol::decode::Codec;
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
-use kraft_protocol::schema::{self, Api};
+use kraft_protocol::schema::{self, Api, ApiVersion};
 use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, RedactableText, TimeDelta};
 use kraft_state::facts::{BatchCodecs, ClientKey, ProducerSettings};
 use kraft_state::{ClientRole, Connection, State, is_regular_api};
@@ -462,7 +462,9 @@ impl ClientRow {
     }
 
     fn count_api(&mut self, request: &TappedPdu) {
-        let Some((key, version)) = request.api else { return };
+        let Some(ApiVersion { key, version }) = request.api else {
+            return;
+        };
         let Some(api) = schema::api(key) else { return };
         let now = request.frame_ref.time;
         if let Some(usage) = self.apis.iter_mut().find(|usage| usage.api.request.key == key) {

@@ -3,7 +3,7 @@
 use kraft_protocol::schema::messages::{
     API_VERSIONS_REQUEST as REQUEST, BROKER_REGISTRATION_REQUEST, FETCH_REQUEST, METADATA_REQUEST,
 };
-use kraft_protocol::schema::{Versions, removed_in_kafka_4};
+use kraft_protocol::schema::{ApiVersion, Versions, removed_in_kafka_4};
 use kraft_protocol::util::{Name, NameKind, NameTable, PduId};
 use kraft_protocol::views::{ApiVersionsRequest, ApiVersionsResponse, api_versions_response};
 
@@ -41,7 +41,7 @@ impl ApiVersions {
                 continue;
             };
             apis.push((key, Versions::range(min, max)));
-            let is_removed = |version| removed_in_kafka_4((key, version)).is_some();
+            let is_removed = |version| removed_in_kafka_4(ApiVersion::new(key, version)).is_some();
             versions.forces_removed_versions |= is_removed(max);
             // Test Fetch and not Produce: Kafka 4 still lists Produce v0, because some clients need to see it there.
             if key == FETCH_REQUEST.key && !is_removed(min) {
@@ -67,7 +67,7 @@ impl ApiVersions {
 
     /// Whether the server has said that it does not accept a request with this API key and version. It accepts
     /// ApiVersions in any version.
-    pub fn rules_out(&self, (key, version): (i16, i16)) -> bool {
+    pub fn rules_out(&self, ApiVersion { key, version }: ApiVersion) -> bool {
         let is_offered = self.versions_of(key).is_some_and(|versions| versions.contains(version));
         // A list that does not even have ApiVersions is not complete.
         !is_offered && key != REQUEST.key && self.supports(REQUEST.key) && self.apis.len() < MAX_APIS

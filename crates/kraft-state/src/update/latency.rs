@@ -188,7 +188,7 @@ pub(super) fn on_exchange_end(
         return;
     }
     let (connection, latency) = state.connection_and_latency_mut(id);
-    let (api, _) = exchange.api;
+    let api = exchange.api.key;
     let key = BreakdownKey {
         client: connection.client_key(client_side, exchange.request),
         server: connection.endpoints[client_side.other()],
@@ -303,7 +303,7 @@ fn count_encrypted_segments(connection: &mut Connection, latency: &mut LatencySt
 
 /// The phase of the pause before a request: the client's own delay if it had records to handle, or else idle time.
 fn phase_before(exchange: &Exchange<PendingRequest>, tracker: &LatencyTracker, client_side: Side) -> Phase {
-    let (api, _) = exchange.api;
+    let api = exchange.api.key;
     let previous_fetch = tracker.last_fetch;
     let Some(previous_end) = tracker.accounted_until else {
         return Phase::Idle;
@@ -322,7 +322,7 @@ fn phase_before(exchange: &Exchange<PendingRequest>, tracker: &LatencyTracker, c
 
 /// The longest time for which the broker may have held a request in a long poll.
 fn max_long_poll(exchange: &Exchange<PendingRequest>, tracker: &LatencyTracker, config: &FetchConfig) -> TimeDelta {
-    let (api, _) = exchange.api;
+    let api = exchange.api.key;
     if !is_fetch_api(api) {
         return TimeDelta::ZERO;
     }
@@ -340,7 +340,7 @@ fn max_long_poll(exchange: &Exchange<PendingRequest>, tracker: &LatencyTracker, 
 
 /// The phase of the time in which the broker handles a request.
 fn service_phase(exchange: &Exchange<PendingRequest>, outcome: &ResponseOutcome) -> Phase {
-    let (api, _) = exchange.api;
+    let api = exchange.api.key;
     let is_acks_all = exchange.fact.info.produce().is_some_and(|produce| produce.is_acks_all);
     if (is_acks_all && !outcome.lacks_followers) || REPLICATED_APIS.contains(&api) {
         Phase::Replication

@@ -9,8 +9,8 @@ use kraft_protocol::decode::decode_metadata_value;
 use kraft_protocol::encode::{sample_message, sample_metadata_record};
 use kraft_protocol::object_tree::{DecodedField, ObjectTreeBuilder, TREE_BUDGET, type_name};
 use kraft_protocol::schema::{
-    self, APIS, Api, FieldDefault, FieldSpec, FieldType, METADATA_RECORDS, MessageSpec, find_api, find_metadata_record,
-    header, unknown_api,
+    self, APIS, Api, ApiVersion, FieldDefault, FieldSpec, FieldType, METADATA_RECORDS, MessageSpec, find_api,
+    find_metadata_record, header, unknown_api,
 };
 use kraft_protocol::util::Direction;
 use serde::{Serialize, Serializer};
@@ -84,7 +84,7 @@ impl Page {
         let records = METADATA_RECORDS.iter().flatten().map(|record| record.name());
         let api = find_api(name).map_err(|_| unknown_api(name, APIS.iter().map(|api| api.name).chain(records)))?;
         let mut page = Page::without_messages(api.name, api.request, version)?;
-        page.oldest_in_kafka_4 = schema::removed_in_kafka_4((page.key, page.version));
+        page.oldest_in_kafka_4 = schema::removed_in_kafka_4(ApiVersion::new(page.key, page.version));
         for direction in [Direction::Request, Direction::Response] {
             page.messages.push(Sample::of_api(api, direction, page.version)?);
         }

@@ -9,6 +9,7 @@ use kraft_net::tls::{RECORD_HEADER_LENGTH, starts_with_application_data};
 use kraft_net::{HEADER_TO_CLIENT_ID, RequestLikelihood, SIZE_PREFIX_LENGTH, is_kerberos_token, request_likelihood};
 use kraft_protocol::bytes::{DecompressedBatches, Tape};
 use kraft_protocol::redact::{CleanCopy, FILLER, MessageCleaner, has_long_tail, sort_lists};
+use kraft_protocol::schema::ApiVersion;
 
 use super::frame::FrameCleaner;
 use super::handshake;
@@ -106,7 +107,7 @@ impl Redactor {
         let mut copy = CleanCopy::new(pdu.captured, &mut self.buffer);
         if is_kerberos_token(pdu.captured) {
             copy.keep(0..KERBEROS_START);
-        } else if let Some((_, 256..)) = dissection.api {
+        } else if let Some(ApiVersion { version: 256.., .. }) = dissection.api {
             // No API has such a version, but a password without a Kafka header does.
             copy.keep(0..SIZE_PREFIX_LENGTH as usize);
         } else if dissection.api.is_none() && request_likelihood(pdu.captured, pdu.length) == RequestLikelihood::Strong
@@ -121,7 +122,7 @@ impl Redactor {
             let is_misread = dissection.is_malformed || (!is_flexible && has_long_tail(tape));
             self.messages
                 .clean(&mut copy, tape, dissection.sasl_token_field(), is_misread);
-            if let (Some((api, _)), false) = (dissection.api, is_misread) {
+            if let (Some(ApiVersion { key: api, .. }), false) = (dissection.api, is_misread) {
                 self.messages.partitions.renumber(&mut copy, tape, api);
                 sort_lists(&mut copy, tape);
             }

@@ -40,7 +40,7 @@ pub(super) fn forwarding_stuck(context: &Context, out: &mut Recorder) {
             .capture
             .pdus
             .forwarded_api(forward.request)
-            .and_then(|(key, _)| schema::api(key));
+            .and_then(|api| schema::api(api.key));
         let such = api.map(|api| say!(", such as {api}", api = api.name));
         let cause = say!(
             "Broker {id} was not seen forwarding admin requests to the new leader{such}",

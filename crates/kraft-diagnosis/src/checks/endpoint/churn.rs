@@ -1,6 +1,7 @@
 //! Connections work, but are closed again and again. A single close means nothing, so only a series is reported.
 
 use kraft_net::{IDLE_THRESHOLD, LOSS_TIMEOUT, SIZE_PREFIX_LENGTH, seen};
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{FindingId, Timestamp};
 use kraft_state::facts::group::is_member_api;
@@ -41,7 +42,7 @@ pub(super) fn on_close(context: &EventContext, out: &mut Recorder) {
         return;
     };
     let client = context.client;
-    let (api, _) = work.api;
+    let api = work.api.key;
     let is_working = api == PRODUCE_REQUEST.key || api == FETCH_REQUEST.key || is_member_api(api);
     if !is_working || !tcp.has(seen::SYN) || is_node(client, context.state) {
         return;
@@ -67,7 +68,7 @@ fn is_cut_off(context: &EventContext, connection: &Connection) -> bool {
     let Some(request) = context.pending_request() else {
         return context.tcp.is_some_and(|tcp| tcp.has(seen::RST));
     };
-    is_response_under_way(context) || context.at.time - request.sent_at > connection.fetch.max_wait_of(request.api.0)
+    is_response_under_way(context) || context.at.time - request.sent_at > connection.fetch.max_wait_of(request.api.key)
 }
 
 /// Whether a client has an ordinary reason to cut off a connection that it opened at `opened_at`. A program that exits
@@ -120,7 +121,7 @@ fn reconnect(context: &EventContext, connection: &Connection, is_by_client: bool
     let opened_at = connection.usage.first_request_at.unwrap_or(now);
     let progress_at = if has_progress { Some(now) } else { None };
     let mut repeat = Repeat::new(progress_at).aged(now - opened_at, "it was opened");
-    repeat.api = connection.usage.activity.map(|work| work.api.0);
+    repeat.api = connection.usage.activity.map(|work| work.api.key);
     if is_by_client {
         let size = response_at_close(context, connection);
         repeat.response_size = size.map(|size| size.saturating_sub(SIZE_PREFIX_LENGTH));
@@ -183,7 +184,7 @@ pub(super) fn on_client_close(context: &EventContext, out: &mut Recorder) -> Opt
     let tcp = context.closed_by_client()?;
     let work = context.connection?.usage.activity?;
     let is_short = tcp.has(seen::SYN) && context.at.time - work.last_request_at < IDLE_THRESHOLD;
-    if !is_short || work.requests != 1 || work.api.0 != PRODUCE_REQUEST.key {
+    if !is_short || work.requests != 1 || work.api.key != PRODUCE_REQUEST.key {
         return None;
     }
     let cause = say!(
@@ -222,7 +223,7 @@ fn describe_closes(context: &EventContext, connection: &Connection) -> Finding {
         let remedy = "A broker does this if it rejects them. Set acks=1 to get the error, or see the broker log";
         return CLOSED_REPEATEDLY.says(cause, remedy);
     };
-    let (api, version) = request.api;
+    let ApiVersion { key: api, version } = request.api;
     let cause = say!(
         "Connections to {server} are repeatedly closed while requests are outstanding, such as {api} v{version}",
         version,

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use kraft_net::ports::{ZOOKEEPER, is_common_broker_port, resembles_default_port};
 use kraft_net::seen;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
-use kraft_protocol::schema::removed_in_kafka_4;
+use kraft_protocol::schema::{ApiVersion, removed_in_kafka_4};
 use kraft_protocol::util::{FindingId, TimeDelta};
 use kraft_state::thresholds::{EPISODE_GAP, FAILED_AUTHENTICATION_DELAY, MIN_SUSTAINED_TIME, REPEATED, SAME_EVENT};
 use kraft_state::{Connection, Occurrences, State, is_workload_api};
@@ -122,13 +122,13 @@ fn disconnected(context: &EventContext) -> Option<(i16, Failure)> {
     let is_served = context.connection?.usage.first_regular_response.is_some();
     let api = match request_of_client(context) {
         _ if context.may_lack_answer() => return None,
-        Some(request) if is_served || is_workload_api(request.api.0) => request.api.0,
+        Some(request) if is_served || is_workload_api(request.api.key) => request.api.key,
         None if is_closed_after_records(context) || unfinished_request_size(context).is_some() => PRODUCE_REQUEST.key,
         _ => return None,
     };
     let text = say!(
         "{server} closed the connection on the {api}{version} request from {client} ({often})",
-        version = request_of_client(context).map(|request| say!(" v{version}", version = request.api.1)),
+        version = request_of_client(context).map(|request| say!(" v{version}", version = request.api.version)),
         server = context.server,
         api = api_name(api),
         client = context.client,
@@ -336,8 +336,8 @@ fn is_closed_at_removed_version(context: &EventContext) -> bool {
 }
 
 fn too_old(context: &EventContext) -> Option<Finding> {
-    let (key, version) = request_of_client(context)?.api;
-    let oldest = removed_in_kafka_4((key, version))?;
+    let ApiVersion { key, version } = request_of_client(context)?.api;
+    let oldest = removed_in_kafka_4(ApiVersion::new(key, version))?;
     // Without ApiVersions, nothing shows the release of the server.
     let is_pinned = context.has_pinned_versions();
     let is_refused_unasked = is_pinned && refused(context).is_some();

@@ -86,7 +86,7 @@ fn pending_step(context: &EventContext, engine: &Engine) -> Option<Step> {
     }
     // If the server closes at a workload request, the failure is recorded for the client (`disconnected`) and not for
     // the endpoint, because the client's other connections may be served.
-    let (api, _) = request.api;
+    let api = request.api.key;
     let is_work = is_workload_api(api) && !request.fact.info.is_controller_request();
     if is_work && tcp.sender != context.side {
         return None;

@@ -177,7 +177,7 @@ pub(super) fn abandoned(context: &EventContext) -> Option<(i16, Failure)> {
     if connection.usage.first_regular_response.is_none() && !matches!(request.fact.info, RequestInfo::Heartbeat(_)) {
         return None;
     }
-    let (api, _) = request.api;
+    let api = request.api.key;
     let at = PduRef::new(request.request, context.at);
     if let Some(failure) = late_response(request, connection, context.client, context.server, at, context.state) {
         let failure = failure.setback().outcome(ConnectionOutcome::NoResponse);
@@ -264,9 +264,9 @@ fn hangs(context: &EventContext) -> Option<Finding> {
     given_up(context).filter(|unacknowledged| *unacknowledged <= 1)?;
     let request = context.pending_request()?;
     let server = context.server;
-    let api = api_name(request.api.0);
+    let api = api_name(request.api.key);
     // A long poll is acknowledged at once, so a link that breaks afterwards looks the same.
-    let cause = if is_fetch_api(request.api.0) {
+    let cause = if is_fetch_api(request.api.key) {
         say!(
             "{server} did not respond to one {api} request in time, or its response was lost",
             server,
@@ -280,7 +280,7 @@ fn hangs(context: &EventContext) -> Option<Finding> {
         )
     };
     let finding = BROKER_HANGS.says(cause, why_late(request));
-    Some(finding.observing(Observed::Unanswered(request.api.0)))
+    Some(finding.observing(Observed::Unanswered(request.api.key)))
 }
 
 /// Whether a client has waited too long for a server that is merely busy: once, or in several `attempts`.
@@ -336,7 +336,7 @@ fn abandoned_request<'a>(context: &EventContext<'a>) -> Option<&'a Exchange<Pend
     }
     // Each consumer that exits gives up its last Fetch request at once.
     request_of_client(context)
-        .filter(|request| is_workload_api(request.api.0) && context.at.time - request.sent_at >= LOSS_TIMEOUT)
+        .filter(|request| is_workload_api(request.api.key) && context.at.time - request.sent_at >= LOSS_TIMEOUT)
 }
 
 fn why_abandoned(context: &EventContext, streak: Occurrences) -> Option<Finding> {
@@ -345,7 +345,7 @@ fn why_abandoned(context: &EventContext, streak: Occurrences) -> Option<Finding>
     if is_response_under_way(context) {
         return None;
     }
-    let key = call.api.0;
+    let key = call.api.key;
     let waited = context.at.time - call.sent_at;
     let who = the_client(context.client);
     let server = context.server;
@@ -400,7 +400,7 @@ fn late_response(
         "{who} waited too long for the {api} response from {server} ({often}, {last_for} {latency})",
         last_for = Extent::LastFor,
         server,
-        api = api_name(request.api.0),
+        api = api_name(request.api.key),
         who = sender(client, state),
         often = Extent::HowOften,
         latency = Argument::Time(at.time - request.sent_at)
@@ -483,7 +483,7 @@ impl<'a> Unanswered<'a> {
             client,
             server,
             sent,
-            allowed: connection.fetch.max_wait_of(request.api.0),
+            allowed: connection.fetch.max_wait_of(request.api.key),
             is_retransmitted: state.awaited_on(connection, request.sent_at) == Some(Awaited::Ack),
         })
     }
@@ -510,7 +510,7 @@ impl<'a> Unanswered<'a> {
         let text = say!(
             "{server} has not responded to the {api} request from client {client} for {seconds} s",
             server = self.server,
-            api = api_name(self.request.api.0),
+            api = api_name(self.request.api.key),
             client = self.client,
             seconds = Extent::Seconds
         );
@@ -540,7 +540,7 @@ impl<'a> Unanswered<'a> {
             client_host: self.client.host,
             server: self.server,
         };
-        let mut episode = out.failure(Component::Client(self.client, Some(self.request.api.0)), failure);
+        let mut episode = out.failure(Component::Client(self.client, Some(self.request.api.key)), failure);
         episode.explained_by(self.connection.validation.fatal_violation);
         episode.inherit(path, Detail::Whole, any_of(&CAUSES_OF_SILENCE));
     }
@@ -563,7 +563,9 @@ fn is_replaced(request: &Exchange<PendingRequest>, client: ClientKey, server: En
         .connections_of(client)
         .filter(|other| other.server() == Some(server));
     others.any(|other| {
-        let is_same_work = other.has_worked() && other.usage.activity.is_some_and(|work| work.api.0 == request.api.0);
-        other.usage.first_regular_response > Some(request.request) && (is_same_work || !is_workload_api(request.api.0))
+        let is_same_work =
+            other.has_worked() && other.usage.activity.is_some_and(|work| work.api.key == request.api.key);
+        other.usage.first_regular_response > Some(request.request)
+            && (is_same_work || !is_workload_api(request.api.key))
     })
 }

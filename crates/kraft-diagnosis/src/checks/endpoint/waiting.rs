@@ -58,7 +58,7 @@ pub(crate) fn is_response_under_way(context: &EventContext) -> bool {
 pub(crate) fn why_late(call: &Exchange<PendingRequest>) -> &'static str {
     if call.fact.info.produce().is_some_and(|sending| sending.is_acks_all) {
         "With acks=all it waits for its followers, so see their logs as well as its own. A thread dump shows where the request hangs"
-    } else if is_fetch_api(call.api.0) {
+    } else if is_fetch_api(call.api.key) {
         "Check the network between the hosts, and the server log. A thread dump shows whether the request hangs"
     } else {
         "See its log. A thread dump shows where the request hangs"
@@ -70,9 +70,8 @@ pub(crate) fn is_closed_after_records(context: &EventContext) -> bool {
     let (Some(_), Some(connection)) = (context.closed_by_server(), context.connection) else {
         return false;
     };
-    let is_recent_produce = connection
-        .usage
-        .activity
-        .is_some_and(|work| work.api.0 == PRODUCE_REQUEST.key && context.at.time - work.last_request_at < LOSS_TIMEOUT);
+    let is_recent_produce = connection.usage.activity.is_some_and(|work| {
+        work.api.key == PRODUCE_REQUEST.key && context.at.time - work.last_request_at < LOSS_TIMEOUT
+    });
     connection.usage.is_one_way && is_recent_produce
 }

@@ -3,6 +3,7 @@
 use std::cell::LazyCell;
 
 use kraft_net::Exchange;
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::schema::messages::{FETCH_REQUEST, HEARTBEAT_REQUEST, LIST_OFFSETS_REQUEST};
 use kraft_protocol::util::{Name, NameKind, PduRef, TimeDelta};
 use kraft_state::facts::group::GroupProtocol;
@@ -330,7 +331,7 @@ fn may_be_waiting(
 ) -> bool {
     let mut connections = state.connections_of(member.client).filter(|it| fetches.includes(it));
     let may_be_fetching = connections.any(|connection| {
-        let is_fetch = |request: &Exchange<_>| is_fetch_api(request.api.0);
+        let is_fetch = |request: &Exchange<_>| is_fetch_api(request.api.key);
         let has_open_fetch = connection.exchanges.next_expected().is_some_and(is_fetch);
         if connection.is_closed() {
             // A client that has just given up on a Fetch request needs time to connect again.
@@ -345,7 +346,7 @@ fn may_be_waiting(
     let has_asked = state
         .activity_of(client)
         .filter(|(connection, _)| fetches.includes(connection))
-        .any(|(_, work)| is_fetch_api(work.api.0) && work.last_request_at - since.time >= STALE);
+        .any(|(_, work)| is_fetch_api(work.api.key) && work.last_request_at - since.time >= STALE);
     may_be_fetching || has_asked || state.awaited_by(member.client, state.now - STALE).is_some()
 }
 
@@ -366,7 +367,7 @@ fn would_show_fetches(client: &Client, member: &GroupMember, state: &State) -> b
     // Only the leader of a partition is asked for its offsets.
     let is_at_leader = state
         .activity_of(client)
-        .any(|(connection, work)| work.api.0 == LIST_OFFSETS_REQUEST.key && !connection.is_closed());
+        .any(|(connection, work)| work.api.key == LIST_OFFSETS_REQUEST.key && !connection.is_closed());
     is_at_leader || has_several_brokers || client.brokers.as_ref().is_some_and(|brokers| brokers.count == 1)
 }
 
@@ -390,10 +391,11 @@ pub(super) fn no_common_version(context: &Context, out: &mut Recorder) {
     let has_stopped = work().any(|(connection, work)| {
         let is_idle =
             context.state.silence_since(work.last_request_at) >= MIN_SUSTAINED_TIME && !connection.is_closed();
-        work.api == (LIST_OFFSETS_REQUEST.key, 1) && is_idle
+        work.api == ApiVersion::new(LIST_OFFSETS_REQUEST.key, 1) && is_idle
     });
     let never_fetches = || {
-        work().all(|(it, work)| work.api.0 != FETCH_REQUEST.key && it.is_complete() && it.transport.gaps.missing() == 0)
+        work()
+            .all(|(it, work)| work.api.key != FETCH_REQUEST.key && it.is_complete() && it.transport.gaps.missing() == 0)
     };
     if has_stopped && never_fetches() {
         let cause = say!(

@@ -1,6 +1,7 @@
 //! The input of the protocol checks, and the words that they share.
 
 use kraft_protocol::schema;
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::util::{Direction, Endpoint};
 use kraft_state::facts::ClientKey;
 use kraft_state::{Connection, State};
@@ -14,7 +15,7 @@ pub struct CheckedPdu<'a> {
     /// Whether the PDU is a request or a response.
     pub direction: Direction,
     /// The API key and version. `None` if the PDU ends before them, or if it is a response without a request.
-    pub api: Option<(i16, i16)>,
+    pub api: Option<ApiVersion>,
     /// The sender of the request.
     pub client: ClientKey,
     /// The sender of the response.
@@ -28,12 +29,12 @@ pub struct CheckedPdu<'a> {
 impl CheckedPdu<'_> {
     /// The API version, or -1 if it is unknown.
     pub(super) fn version(&self) -> i16 {
-        self.api.map_or(-1, |(_, version)| version)
+        self.api.map_or(-1, |api| api.version)
     }
 
     /// `Produce v7`, or `API key 768`.
     pub(super) fn api_words(&self) -> Sentence {
-        let Some((key, version)) = self.api else {
+        let Some(ApiVersion { key, version }) = self.api else {
             return say!("Kafka");
         };
         match schema::api(key) {

@@ -3,7 +3,7 @@
 
 use kraft_net::{RequestLikelihood, SIZE_PREFIX_LENGTH, request_likelihood};
 use kraft_protocol::bytes::LocatedFault;
-use kraft_protocol::schema::{self, header};
+use kraft_protocol::schema::{self, ApiVersion, header};
 use kraft_protocol::util::Direction;
 use kraft_state::thresholds::REPEATED;
 
@@ -99,7 +99,7 @@ pub fn malformed(pdu: &CheckedPdu, first: LocatedFault) -> Finding {
 /// Describes a malformed message of which an extract has kept at most the header.
 pub fn overwritten(pdu: &CheckedPdu) -> Finding {
     let message = match pdu.api {
-        Some((key, _)) if schema::api(key).is_some() => pdu.api_words(),
+        Some(ApiVersion { key, .. }) if schema::api(key).is_some() => pdu.api_words(),
         _ => say!("Kafka"),
     };
     let mistake = say!("the details were overwritten in this extract");

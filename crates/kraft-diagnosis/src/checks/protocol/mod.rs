@@ -49,7 +49,7 @@ pub(super) static RULES: &[&[&Rule]] = &[
 #[cold]
 pub fn report(violation: Finding, pdu: &CheckedPdu, at: PduRef, engine: &mut Engine) -> FindingId {
     let component = match pdu.direction {
-        Direction::Request => Component::Client(pdu.client, pdu.api.map(|(key, _)| key)),
+        Direction::Request => Component::Client(pdu.client, pdu.api.map(|api| api.key)),
         Direction::Response => Component::Endpoint {
             client_host: pdu.client.host,
             server: pdu.server,

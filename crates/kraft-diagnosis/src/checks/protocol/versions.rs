@@ -2,7 +2,7 @@
 
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
-use kraft_protocol::schema::{self, removed_in_kafka_4};
+use kraft_protocol::schema::{self, ApiVersion, removed_in_kafka_4};
 
 use super::context::CheckedPdu;
 use crate::PeerReaction::Disconnects;
@@ -23,7 +23,7 @@ const VERSION_RANGE: ByteRange = ByteRange { at: 6, len: 2 };
 /// Compares a request with the ApiVersions response on its connection. Some servers accept more than they list, such as a
 /// broker whose controller supports less, so any response to that version ends the violation.
 pub fn check(request: &CheckedPdu) -> Option<Finding> {
-    let api @ (key, _) = request.api?;
+    let api @ ApiVersion { key, .. } = request.api?;
     let offer = request.connection.session.api_versions.as_ref()?;
     if !offer.rules_out(api) || request.state.endpoints.servers.get(request.server).accepts_unlisted {
         return None;

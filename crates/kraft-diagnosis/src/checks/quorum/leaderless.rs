@@ -252,7 +252,7 @@ fn controllers_keep_fetching(context: &QuorumContext) -> bool {
         is_of_peers(one, other) || is_of_peers(other, one)
     });
     let mut activities = of_peers.filter_map(|connection| connection.usage.activity);
-    activities.any(|last| last.api.0 == FETCH_REQUEST.key && context.facts.now - last.last_request_at < VOTER_SILENCE)
+    activities.any(|last| last.api.key == FETCH_REQUEST.key && context.facts.now - last.last_request_at < VOTER_SILENCE)
 }
 
 fn epoch_of(context: &QuorumContext) -> i32 {

@@ -165,7 +165,7 @@ fn is_relayed_in_capture(context: &Context) -> bool {
     let Context { facts, state, .. } = context;
     let is_waiting = |connection: &Connection| {
         let pending = connection.exchanges.next_expected();
-        !connection.is_closed() && pending.is_some_and(|request| request.api.0 == facts.kind.key)
+        !connection.is_closed() && pending.is_some_and(|request| request.api.key == facts.kind.key)
     };
     facts.is_forwarded && state.connections_of(facts.client).any(is_waiting)
 }

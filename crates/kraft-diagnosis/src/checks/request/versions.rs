@@ -3,7 +3,7 @@
 use kraft_protocol::bytes::Severity;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::API_VERSIONS_RESPONSE;
-use kraft_protocol::schema::removed_in_kafka_4;
+use kraft_protocol::schema::{ApiVersion, removed_in_kafka_4};
 use kraft_state::State;
 use kraft_state::facts::ResponseError;
 
@@ -58,8 +58,8 @@ pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Findi
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for (client, outdated) in state.clients.outdated.iter() {
         let mut lowest = Vec::new();
-        for &(key, version) in &outdated.apis {
-            lowest.extend(removed_in_kafka_4((key, version)).map(|accepted| (key, accepted)));
+        for &api in &outdated.apis {
+            lowest.extend(removed_in_kafka_4(api).map(|version| ApiVersion { version, ..api }));
         }
         let cause = say!(
             "{who} sends {apis}, which Kafka 4 would reject",
@@ -76,8 +76,8 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 }
 
 /// Lists API keys with their versions: `Produce v2, Fetch v2 and ListOffsets v0`.
-fn list(apis: &[(i16, i16)]) -> Sentence {
-    let one = |(key, version): (i16, i16)| say!("{api} v{version}", api = api_name(key), version);
+fn list(apis: &[ApiVersion]) -> Sentence {
+    let one = |ApiVersion { key, version }: ApiVersion| say!("{api} v{version}", api = api_name(key), version);
     match *apis {
         [] => say!(""),
         [only] => one(only),

@@ -7,6 +7,7 @@ use kraft_analysis::{Analysis, Pass, Pdu};
 use kraft_net::Side;
 use kraft_protocol::bytes::{MAX_EVENT_LIMIT, Tape, TapeEvent};
 use kraft_protocol::schema;
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::util::Direction;
 use kraft_testing::corpus::{captures, sample};
 use kraft_testing::damage::damaged;
@@ -76,7 +77,7 @@ fn damaged_first_messages_keep_all_invariants() {
         } = &pdus[random.below(pdus.len())];
         let (bytes, _) = damaged(&captured.bytes, tape, &mut random);
         opening::run(&[&[0, random.below(3) as u8], &bytes[..]].concat());
-        let (key, version) = dissection.api.unwrap_or((62, 4));
+        let ApiVersion { key, version } = dissection.api.unwrap_or(ApiVersion::new(62, 4));
         let is_response = dissection.direction == Direction::Response;
         let mut flags = if is_response { fuzz::pdu::RESPONSE } else { 0 };
         if random.below(4) == 0 {
@@ -166,7 +167,9 @@ fn longest_of_each_kind() -> BTreeMap<MessageKind, Template> {
         dissection,
     } in captures().iter().flat_map(|capture| pdus_of(capture))
     {
-        let Some((key, version)) = dissection.api else { continue };
+        let Some(ApiVersion { key, version }) = dissection.api else {
+            continue;
+        };
         let is_response = dissection.direction == Direction::Response;
         let Some(longest) = templates.get_mut(&MessageKind {
             key,

@@ -519,7 +519,7 @@ fn next_pair(pdus: &[DissectedPdu], number: usize) -> Vec<&DissectedPdu> {
             && next
                 .dissection
                 .api
-                .is_some_and(|(key, _)| key != FETCH_SNAPSHOT_REQUEST.key)
+                .is_some_and(|api| api.key != FETCH_SNAPSHOT_REQUEST.key)
     };
     let Some(request) = later().find(is_request) else {
         return Vec::new();

@@ -7,7 +7,7 @@ use kraft_analysis::{Dissection, Pass, Pdu, write_info};
 use kraft_export::DecodedMessage;
 use kraft_net::Side;
 use kraft_protocol::bytes::{BASE_EVENT_LIMIT, Fault, FieldValue, StopReason, Tape, TapeEvent};
-use kraft_protocol::schema::header;
+use kraft_protocol::schema::{ApiVersion, header};
 use kraft_protocol::util::{ConnectionId, Direction, Timestamp};
 use kraft_state::State;
 use kraft_testing::captured::{CapturedPdu, as_pdu};
@@ -300,7 +300,7 @@ fn normalized(event: &TapeEvent) -> TapeEvent {
 fn dissect_alone(captured: &CapturedPdu, original: &Dissection) -> (Tape, Dissection) {
     let mut analysis = analysis_with_connections_of([captured]);
     let mut tape = Tape::new();
-    if let (Direction::Response, Some((key, version)), Some(id)) =
+    if let (Direction::Response, Some(ApiVersion { key, version }), Some(id)) =
         (original.direction, original.api, captured.bytes.get(4..8))
     {
         let bytes = [

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::{fs, iter, thread};
 
 use kraft_protocol::bytes::{BatchDefect, Fault, LocatedFault, Severity};
-use kraft_protocol::schema::{APIS, METADATA_RECORDS};
+use kraft_protocol::schema::{APIS, ApiVersion, METADATA_RECORDS};
 use kraft_protocol::util::Direction;
 use kraft_testing::dissection::{DissectedPdu, dissect_capture, pdus_of};
 use kraft_testing::files::in_repository;
@@ -126,7 +126,7 @@ fn file(set: &str, extension: &str) -> PathBuf {
 /// Compares a message with Kafka's JSON for it.
 fn compare(expected: &Value, dissected: &DissectedPdu) -> Result<(), String> {
     let is_request = dissected.dissection.direction == Direction::Request;
-    let (key, version) = dissected.dissection.api.ok_or("the API is unknown")?;
+    let ApiVersion { key, version } = dissected.dissection.api.ok_or("the API is unknown")?;
     if (&expected["apiKey"], &expected["version"]) != (&key.into(), &version.into()) {
         return Err(format!("decoded as API {key} v{version}"));
     }
@@ -177,7 +177,7 @@ fn damage_all(masks: fn(usize) -> Vec<u8>) {
 /// copies.
 fn damage(dissected: &DissectedPdu, masks: fn(usize) -> Vec<u8>) -> usize {
     let bytes = &dissected.captured.bytes;
-    let (key, version) = dissected.dissection.api.expect("the API should be known");
+    let ApiVersion { key, version } = dissected.dissection.api.expect("the API should be known");
     let flags = if dissected.dissection.direction == Direction::Response {
         pdu::RESPONSE
     } else {

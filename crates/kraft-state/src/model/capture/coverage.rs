@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use foldhash::HashSet;
 use kraft_net::tls::DecryptionFailure;
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::util::{Endpoint, Name, Timestamp};
 
 /// The extent of a capture, and counters for everything that could not be analyzed.
@@ -29,7 +30,7 @@ pub struct Coverage {
     pub oversized_registrations: Option<(u64, u32)>,
 
     /// The number of messages that were read with an older layout, for each API key and version. Few such versions can fit.
-    pub older_layouts: BTreeMap<(i16, i16), u64>,
+    pub older_layouts: BTreeMap<ApiVersion, u64>,
     /// The number of changes that may be reverts, but whose names and values are hidden, and the frame of the first one.
     pub repeated_hidden_changes: Option<(u64, u32)>,
 
@@ -110,7 +111,7 @@ pub struct UnreadExample {
     /// The frame, if the bytes are those of one message.
     pub frame: Option<u32>,
     /// The API key and version of that message, if they are known.
-    pub api: Option<(i16, i16)>,
+    pub api: Option<ApiVersion>,
 }
 
 /// The bytes that were not read for one reason.

@@ -2,6 +2,7 @@
 
 pub(crate) mod encrypted;
 
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::util::{
     BoundedMap, Cache, ConnectionId, Endpoint, Health, Name, NameTable, Overflow, PduId, PduRef, StableMap, TimeDelta,
     Timestamp, limits,
@@ -134,20 +135,25 @@ impl Client {
 #[derive(Clone, Debug)]
 pub struct OutdatedRequests {
     /// The API keys in ascending order, each with the first such version.
-    pub apis: Vec<(i16, i16)>,
+    pub apis: Vec<ApiVersion>,
     pub requests: Occurrences<PduRef>,
 }
 
 impl Clients {
     /// Records an accepted request of a client with an API key and a version that Kafka 4 has removed.
-    pub(crate) fn record_outdated(&mut self, client: ClientKey, (key, version): (i16, i16), request: PduRef) {
+    pub(crate) fn record_outdated(
+        &mut self,
+        client: ClientKey,
+        ApiVersion { key, version }: ApiVersion,
+        request: PduRef,
+    ) {
         let outdated = self.outdated.get_or_insert_with(client, || OutdatedRequests {
             apis: Vec::new(),
             requests: Occurrences::empty_at(request),
         });
         outdated.requests.record(request);
-        if let Err(index) = outdated.apis.binary_search_by_key(&key, |(known, _)| *known) {
-            outdated.apis.insert(index, (key, version));
+        if let Err(index) = outdated.apis.binary_search_by_key(&key, |known| known.key) {
+            outdated.apis.insert(index, ApiVersion::new(key, version));
         }
     }
 }

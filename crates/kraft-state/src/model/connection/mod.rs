@@ -341,7 +341,7 @@ impl Connection {
     pub fn last_fetch_of(&self, partition: PartitionKey, response_at: Timestamp) -> Timestamp {
         let is_in_session = self.fetch.config.has_session && self.fetch.offsets.get(&partition).is_some();
         match self.usage.activity {
-            Some(activity) if is_in_session && activity.api.0 == FETCH_REQUEST.key => {
+            Some(activity) if is_in_session && activity.api.key == FETCH_REQUEST.key => {
                 activity.last_request_at.max(response_at)
             }
             _ => response_at,

@@ -1,6 +1,7 @@
 //! How far the client of a connection has got: to ApiVersions, through authentication and bootstrapping, or to its work.
 
 use kraft_net::MAX_API_KEY;
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::{FrameRef, Name, PduId, PduRef, TimeDelta, Timestamp};
 
@@ -69,9 +70,9 @@ impl ConnectionUsage {
     }
 
     /// Counts a request with this API key and version.
-    pub fn count_request(&mut self, api: (i16, i16), sent_at: Timestamp) {
+    pub fn count_request(&mut self, api: ApiVersion, sent_at: Timestamp) {
         self.first_request_at.get_or_insert(sent_at);
-        let (key, _) = api;
+        let key = api.key;
         if is_workload_api(key) {
             let requests = self.activity.map_or(1, |activity| activity.requests.saturating_add(1));
             self.activity = Some(Activity {
@@ -101,7 +102,7 @@ pub struct Activity {
     /// The number of requests, up to 255.
     pub requests: u8,
     /// The API key and version of the last request.
-    pub api: (i16, i16),
+    pub api: ApiVersion,
     /// The time of the last request.
     pub last_request_at: Timestamp,
 }

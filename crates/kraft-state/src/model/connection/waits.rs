@@ -22,7 +22,7 @@ impl Connection {
             self.usage.held_until = Some(time + throttle);
             return;
         };
-        let long_poll = self.fetch.max_wait_of(request.api.0);
+        let long_poll = self.fetch.max_wait_of(request.api.key);
         if long_poll > TimeDelta::ZERO {
             self.usage.held_until = Some(self.readable_at(request.sent_at) + long_poll);
         }
@@ -38,11 +38,11 @@ impl Connection {
     /// The part of the wait for `request` until `time` that counts against the server: from the time at which it could
     /// [read](Connection::readable_at) the request, without the long poll that the request allows. May be negative.
     pub fn server_delay(&self, request: &Exchange<PendingRequest>, time: Timestamp) -> TimeDelta {
-        time - self.readable_at(request.sent_at) - self.fetch.max_wait_of(request.api.0)
+        time - self.readable_at(request.sent_at) - self.fetch.max_wait_of(request.api.key)
     }
 
     /// Whether the response to `request` is late at `time`. Long polls and rebalances do not count.
     pub(crate) fn is_overdue(&self, request: &Exchange<PendingRequest>, time: Timestamp) -> bool {
-        time - request.sent_at >= LATE_RESPONSE + self.fetch.max_wait_of(request.api.0) && !request.waits_for_group()
+        time - request.sent_at >= LATE_RESPONSE + self.fetch.max_wait_of(request.api.key) && !request.waits_for_group()
     }
 }

@@ -5,7 +5,7 @@ use kraft_net::{
     request_likelihood,
 };
 use kraft_protocol::schema::messages::SASL_AUTHENTICATE_REQUEST;
-use kraft_protocol::schema::{self, header};
+use kraft_protocol::schema::{self, ApiVersion, header};
 use kraft_protocol::util::{Direction, PduId};
 
 use super::{Dissection, NewPdu, Pass, Pdu};
@@ -108,7 +108,7 @@ fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
         is_first_request: false,
         begins_work: false,
     };
-    if let Some(api @ (key, _)) = header.api {
+    if let Some(api @ ApiVersion { key, .. }) = header.api {
         let connection = state.connection_mut(pdu.connection);
         new_pdu.is_first_request = connection.usage.first_request_at.is_none();
         new_pdu.begins_work = connection.usage.activity.is_none() && is_workload_api(key);
@@ -152,8 +152,8 @@ fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) 
 }
 
 /// Updates a connection from the API key and version of a request.
-fn on_request_header(pdu: &Pdu, api: (i16, i16), connection: &mut Connection) {
-    let (key, _) = api;
+fn on_request_header(pdu: &Pdu, api: ApiVersion, connection: &mut Connection) {
+    let key = api.key;
     connection.session.sasl_tokens = false;
     connection.session.api_versions_refusal = None;
     connection.usage.count_request(api, pdu.frame.time);
@@ -164,10 +164,10 @@ fn on_request_header(pdu: &Pdu, api: (i16, i16), connection: &mut Connection) {
 }
 
 /// Records the client id of a request if it differs from that of the previous request.
-fn record_client_id(pdu: &Pdu, id: PduId, api: (i16, i16), state: &mut State) {
+fn record_client_id(pdu: &Pdu, id: PduId, api: ApiVersion, state: &mut State) {
     let Some(bytes) = read_client_id(pdu, api) else {
         // Brokers and controllers authenticate with a null id, and only send their own afterwards.
-        let (key, _) = api;
+        let key = api.key;
         let is_null = pdu.captured.get(REQUEST_CLIENT_ID_AT..REQUEST_CLIENT_ID_AT + 2) == Some(&[0xff, 0xff]);
         let client_ids = &mut state.connection_mut(pdu.connection).parties.client_ids;
         if is_null && is_regular_api(key) && client_ids.last().is_none() {
@@ -191,15 +191,15 @@ fn record_client_id(pdu: &Pdu, id: PduId, api: (i16, i16), state: &mut State) {
 
 /// Updates a connection from the header of a response. `api` is the key and version of its request, if that was
 /// captured.
-fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, connection: &mut Connection) {
+fn on_response_header(pdu: &Pdu, id: PduId, api: Option<ApiVersion>, connection: &mut Connection) {
     connection.transport.gaps.has_recent_gap = false;
     connection.usage.last_response = Some(ReceivedResponse {
         frame: pdu.frame,
         size: pdu.length,
         is_too_late: pdu.is_too_late(connection),
     });
-    connection.usage.count_response(id, api.map(|(key, _)| key));
-    let Some((key, version)) = api else { return };
+    connection.usage.count_response(id, api.map(|api| api.key));
+    let Some(ApiVersion { key, version }) = api else { return };
 
     // Raw SASL tokens follow a successful SaslHandshake v0, whose body starts with its error code.
     let tokens_may_follow = schema::api(key).is_some_and(|api| api.quirks.raw_tokens_follow.contains(version));
@@ -294,7 +294,7 @@ fn read_header(pdu: &Pdu, direction: Direction, kind: PduKind) -> PduHeader {
     let (api, correlation_id) = match direction {
         Direction::Request => {
             let key_and_version = i32_at(bytes, REQUEST_API_AT);
-            let api = key_and_version.map(|both| ((both >> 16) as i16, both as i16));
+            let api = key_and_version.map(|both| ApiVersion::new((both >> 16) as i16, both as i16));
             (api, i32_at(bytes, REQUEST_CORRELATION_ID_AT))
         }
         Direction::Response => (None, i32_at(bytes, RESPONSE_CORRELATION_ID_AT)),
@@ -310,7 +310,7 @@ fn read_header(pdu: &Pdu, direction: Direction, kind: PduKind) -> PduHeader {
 }
 
 /// Reads the client id of a request. Returns `None` if it is null, was not captured, or the header version has none.
-fn read_client_id<'a>(pdu: &Pdu<'a>, (key, version): (i16, i16)) -> Option<&'a [u8]> {
+fn read_client_id<'a>(pdu: &Pdu<'a>, ApiVersion { key, version }: ApiVersion) -> Option<&'a [u8]> {
     if header::request_version(key, version) <= 0 {
         return None;
     }

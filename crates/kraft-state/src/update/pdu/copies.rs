@@ -11,7 +11,7 @@ use kraft_protocol::schema::messages::{
     API_VERSIONS_REQUEST, CONSUMER_GROUP_HEARTBEAT_REQUEST, DESCRIBE_CLUSTER_REQUEST, FIND_COORDINATOR_REQUEST,
     HEARTBEAT_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST, SASL_HANDSHAKE_REQUEST, SYNC_GROUP_REQUEST,
 };
-use kraft_protocol::schema::values_outside_records;
+use kraft_protocol::schema::{ApiVersion, values_outside_records};
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, PduId};
 
 use super::DecodedPdu;
@@ -55,7 +55,7 @@ pub(super) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state
     let status = match (&new_pdu.exchange, new_pdu.correlation_id, dissection.api) {
         _ if connection.copy.is_duplicate => CopyStatus::Duplicate,
         (Some(exchange), ..) => classify_response(exchange, decoded, state),
-        (None, Some(_), Some((key, _))) if is_watched && dissection.direction == Direction::Request => {
+        (None, Some(_), Some(ApiVersion { key, .. })) if is_watched && dissection.direction == Direction::Request => {
             let hash = MessageHash::of_request(pdu.captured);
             let request = WatchedRequest {
                 correlation_id: new_pdu.correlation_id,
@@ -95,7 +95,7 @@ pub(super) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state
                 server,
             });
             // Diagnosing the copy of a Produce response would find the same offsets twice, and so invent lost records.
-            dissection.api.is_some_and(|(key, _)| is_same_for_all_clients(key))
+            dissection.api.is_some_and(|api| is_same_for_all_clients(api.key))
         }
     }
 }
@@ -277,7 +277,7 @@ fn classify_response(exchange: &Exchange<PendingRequest>, decoded: &DecodedPdu, 
         if state.connections.copies.relayed.has_dropped(&request) {
             state.connections.copies.add_dropped(request.receiver);
         }
-        let (key, _) = exchange.api;
+        let key = exchange.api.key;
         let hash_of_response = || match decoded.body {
             Some(_) if APIS_WITH_ADDRESSES.contains(&key) => hash_without_addresses(pdu.captured, decoded.tape),
             _ => MessageHash::of_response(pdu.captured),

@@ -2,6 +2,7 @@
 
 use kraft_net::{Exchange, ForwardedHeader, PduKind};
 use kraft_protocol::schema;
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::schema::messages::{PRODUCE_REQUEST, PRODUCE_RESPONSE};
 use kraft_protocol::util::{PduRef, TimeDelta};
 
@@ -87,7 +88,7 @@ impl<'a> DecodedPdu<'a> {
             settle_copy(self.pdu, state);
         }
         if self.is_request()
-            && let Some((key, _)) = self.dissection.api
+            && let Some(ApiVersion { key, .. }) = self.dissection.api
         {
             let evidence = RoleEvidence {
                 request: self.new_pdu.id,
@@ -201,7 +202,7 @@ impl<'a> DecodedPdu<'a> {
                 .record_response_end(Some(exchange), pdu.frame.time);
         } else if let Some(request) = self.new_exchange(pending) {
             let mut exchange = request.exchange;
-            let (key, _) = exchange.api;
+            let key = exchange.api.key;
             let times = MessageTimes {
                 first_byte: exchange.fact.first_byte_at,
                 last_byte: pdu.frame.time,

@@ -100,7 +100,7 @@ impl<'a> DecodedPdu<'a> {
             None if self.is_request() => Some(ForwardedClient::read(&envelope.view, &state.names)),
             None => None,
         };
-        let (_, version) = inner.api;
+        let version = inner.api.version;
         Some(MessageBody {
             kind: inner.message,
             version: inner.older_layout().unwrap_or(version),

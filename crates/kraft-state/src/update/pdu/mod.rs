@@ -21,7 +21,7 @@ use kraft_protocol::bytes::{Fault, FieldId, LocatedFault, StructView, Tape};
 use kraft_protocol::decode::schema_registry::MessageNumbering;
 use kraft_protocol::decode::{ForwardedMessage, RecordsWanted};
 use kraft_protocol::schema::messages::{METADATA_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
-use kraft_protocol::schema::{self, MessageSpec, header};
+use kraft_protocol::schema::{self, ApiVersion, MessageSpec, header};
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, PduId, PduRef, TimeDelta};
 use kraft_protocol::views::{ApiVersionsResponse, View};
 
@@ -83,7 +83,7 @@ pub struct Dissection {
     /// The kind of data in the PDU.
     pub kind: PduKind,
     /// The API key and version. For a response, they come from its request.
-    pub api: Option<(i16, i16)>,
+    pub api: Option<ApiVersion>,
     /// The type of the decoded message; `None` if the body was not decoded.
     pub body: Option<&'static MessageSpec>,
     /// The version that the body was decoded with.
@@ -97,7 +97,7 @@ pub struct Dissection {
     /// The message inside an Envelope.
     pub inner: Option<ForwardedMessage>,
     /// The API key and version of the message inside an Envelope, if it could not be decoded.
-    pub undecoded_inner: Option<(i16, i16)>,
+    pub undecoded_inner: Option<ApiVersion>,
     /// For a response: its request, if that was captured.
     pub request: Option<PduId>,
     /// The frame of the matching request or response. In the first pass, the response to a request is not known yet.
@@ -119,7 +119,7 @@ impl Dissection {
 
     /// Kafka's name of the API, or `None` if the key is unknown.
     pub fn api_name(&self) -> Option<&'static str> {
-        let (key, _) = self.api?;
+        let key = self.api?.key;
         Some(schema::api(key)?.name)
     }
 
@@ -144,7 +144,7 @@ impl Dissection {
     /// Tells the name table which cluster the names in this PDU belong to. A response uses the cluster of its request,
     /// except for a Metadata response, which contains the cluster id.
     pub fn set_name_origin(&self, connection: ConnectionId, state: &State) {
-        let (Some(id), Some((key, _))) = (self.id, self.api) else {
+        let (Some(id), Some(ApiVersion { key, .. })) = (self.id, self.api) else {
             return;
         };
         let decisive = if key == METADATA_REQUEST.key {
@@ -208,7 +208,7 @@ impl Dissection {
         if self.kind != PduKind::Message {
             return true;
         }
-        match self.api.and_then(|(key, _)| schema::api(key)) {
+        match self.api.and_then(|api| schema::api(api.key)) {
             Some(api) => api.message(self.direction).secret,
             None => true,
         }

@@ -2,6 +2,7 @@
 
 use kraft_net::Side;
 use kraft_protocol::schema;
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::util::{Direction, PduId};
 
 use super::{Dissection, NewPdu, Pdu};
@@ -37,7 +38,7 @@ fn count_request(pdu: &Pdu, state: &mut State) {
     state.record_client_connection(pdu.connection, pdu.sender);
 }
 
-fn count_response(pdu: &Pdu, id: PduId, (key, _): (i16, i16), state: &mut State) {
+fn count_response(pdu: &Pdu, id: PduId, ApiVersion { key, .. }: ApiVersion, state: &mut State) {
     let connection = state.connection(pdu.connection);
     let server = connection.endpoints[pdu.sender];
     let is_plaintext = connection.is_plaintext();

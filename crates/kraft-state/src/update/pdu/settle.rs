@@ -3,6 +3,7 @@
 use kraft_net::{PduKind, detect_foreign_protocol};
 use kraft_protocol::bytes::{DecodeStop, StopReason};
 use kraft_protocol::schema;
+use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::schema::messages::API_VERSIONS_REQUEST;
 use kraft_protocol::util::Direction;
 
@@ -63,7 +64,7 @@ fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State) {
     let is_before_first = connection.transport.read[sender].before_first_message.is_none();
     let is_identified = dissection.api.is_some() || dissection.kind == PduKind::SaslToken;
 
-    if let Some(api @ (key, _)) = unknown_api(dissection, connection) {
+    if let Some(api @ ApiVersion { key, .. }) = unknown_api(dissection, connection) {
         let example = UnreadExample {
             api: Some(api),
             ..example(decoded, connection)
@@ -144,7 +145,7 @@ fn answers_earlier_request(decoded: &DecodedPdu, connection: &Connection) -> boo
 }
 
 /// The API key and version of a message, or of the one inside an Envelope, if it is lost because they are newer than the schema.
-fn unknown_api(dissection: &Dissection, connection: &Connection) -> Option<(i16, i16)> {
+fn unknown_api(dissection: &Dissection, connection: &Connection) -> Option<ApiVersion> {
     if dissection.body.is_some() && (dissection.has_older_layout || !is_unknown(&dissection.api?)) {
         unknown_inner_api(dissection)
     } else {
@@ -152,18 +153,18 @@ fn unknown_api(dissection: &Dissection, connection: &Connection) -> Option<(i16,
     }
 }
 
-fn is_unknown(&(key, version): &(i16, i16)) -> bool {
+fn is_unknown(&ApiVersion { key, version }: &ApiVersion) -> bool {
     schema::api(key).is_none_or(|api| !api.versions().contains(version))
 }
 
-fn unknown_inner_api(envelope: &Dissection) -> Option<(i16, i16)> {
+fn unknown_inner_api(envelope: &Dissection) -> Option<ApiVersion> {
     // Other bytes are no request: the controller rejects them, or they are the filler of an extract.
-    let is_possible = |&(key, version): &(i16, i16)| key >= 0 && u8::try_from(version).is_ok();
+    let is_possible = |&ApiVersion { key, version }: &ApiVersion| key >= 0 && u8::try_from(version).is_ok();
     envelope.undecoded_inner.filter(is_possible).filter(is_unknown)
 }
 
-fn unknown_outer_api(dissection: &Dissection, connection: &Connection) -> Option<(i16, i16)> {
-    let api @ (key, _) = dissection.api.filter(is_unknown)?;
+fn unknown_outer_api(dissection: &Dissection, connection: &Connection) -> Option<ApiVersion> {
+    let api @ ApiVersion { key, .. } = dissection.api.filter(is_unknown)?;
     // A version that the server does not offer is no limit of the schema, but a mistake of the client.
     let is_ruled_out = connection
         .session
