@@ -30,11 +30,11 @@ const VALGRIND: &[&str] = &[
 ];
 
 /// The maximum number of items in a tree. It must be enough for [`LOWER_LAYER_ITEMS`] and [`MAX_FAILING_ITEMS`].
-const TREE_ITEM_LIMIT: usize = 200;
+const TREE_ITEM_LIMIT: usize = 220;
 /// The maximum number of items per message that are made to fail.
 const MAX_FAILING_ITEMS: usize = 70;
 /// The number of items in the lower layers and the empty filler, which depends on the Wireshark version.
-const LOWER_LAYER_ITEMS: std::ops::Range<usize> = 105..130;
+const LOWER_LAYER_ITEMS: std::ops::Range<usize> = 105..145;
 /// The number of items after a message, so that each frame exceeds the limit. Wireshark 5.0.1 aborts if a frame has exactly
 /// as many items as are allowed, because it then adds `frame.encoding` outside of any `TRY`.
 const TRAILING_ITEMS: usize = LOWER_LAYER_ITEMS.end - LOWER_LAYER_ITEMS.start + MAX_FAILING_ITEMS;
@@ -48,7 +48,7 @@ fn no_memory_leaks_whichever_item_fails() {
     let exchanges = exchanges();
     let file = tshark().write("leaks.pcap", &sweep_capture(&exchanges));
     let limit = format!("gui.max_tree_items:{TREE_ITEM_LIMIT}");
-    let valgrind = [VALGRIND, &["--show-leak-kinds=definite"]].concat();
+    let valgrind = [VALGRIND, &["--show-leak-kinds=definite,reachable"]].concat();
     let arguments = [
         "-n",
         "-o",
@@ -87,13 +87,16 @@ fn no_memory_leaks_whichever_item_fails() {
     ] {
         assert!(failed.contains(needed), "{needed} has not failed: {failed:?}");
     }
-    let plugin_records = stderr
-        .split("are definitely lost")
-        .skip(1)
-        .filter(|record| is_plugin_allocation(record));
-    let (one_time, lost): (Vec<&str>, Vec<&str>) = plugin_records.partition(|record| is_one_time_allocation(record));
+    let plugin_records = |heading| {
+        stderr
+            .split(heading)
+            .skip(1)
+            .filter(|record| is_plugin_allocation(record))
+    };
+    let lost = Vec::from_iter(plugin_records("are definitely lost").filter(|record| !is_one_time_allocation(record)));
+    // Whether the one-time allocations are lost or still reachable depends on the version of Wireshark.
     assert!(
-        !one_time.is_empty(),
+        plugin_records(" in loss record ").any(is_one_time_allocation),
         "the plugin's blocks are not recognized in valgrind's report:\n{stderr}"
     );
     assert!(lost.is_empty(), "{} blocks are lost. The first:{}", lost.len(), lost[0]);
@@ -214,6 +217,8 @@ fn sweep_capture(exchanges: &[Exchange]) -> Vec<u8> {
                     &filler_response(filler_items)[..],
                     &response.captured.bytes,
                     &filler_response(TRAILING_ITEMS),
+                    // If an exception has kept its request from being read, it has few items. Then these exceed the limit.
+                    &filler_response(0).repeat(TRAILING_ITEMS / 2),
                 ]
                 .concat(),
             );
