@@ -9,8 +9,8 @@ use kafka_protocol::messages::{
     end_quorum_epoch_request, vote_request, vote_response,
 };
 use kafka_protocol::protocol::StrBytes;
-use kraft_protocol::util::Name;
 use kraft_state::Quorums;
+use kraft_state::facts::ClusterName;
 
 use super::messages::CLUSTER;
 use crate::batches::{METADATA_TOPIC, leader_change_batch};
@@ -229,8 +229,8 @@ pub fn run_scenario(steps: impl Fn(&mut Scenario)) -> Scenario {
 }
 
 /// The cluster of the only quorum.
-pub fn only_cluster(quorums: &Quorums) -> Name {
-    let clusters: Vec<Name> = quorums.clusters().map(|(cluster, _)| cluster).collect();
+pub fn only_cluster(quorums: &Quorums) -> ClusterName {
+    let clusters: Vec<_> = quorums.clusters().map(|(cluster, _)| cluster).collect();
     assert_eq!(clusters.len(), 1, "there should be exactly one cluster");
     clusters[0]
 }

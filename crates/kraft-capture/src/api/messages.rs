@@ -13,7 +13,7 @@ use kraft_protocol::util::{ConnectionId, Direction, PduId, Timestamp, limits};
 use kraft_report::NotRead;
 use kraft_report::not_read::describe_oversized_messages;
 use kraft_state::facts::produce::expects_response;
-use kraft_state::{CopyStatus, HeldSuspects, State, count_with_example};
+use kraft_state::{CopyStatus, HeldSuspects, Sightings, State, count_sighting};
 
 use crate::stream::observer::PduObserver;
 use crate::stream::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
@@ -127,8 +127,8 @@ pub(crate) struct MessageQueue {
     /// The number of messages that were returned.
     returned: usize,
     open_requests: HashMap<PduId, OpenRequest>,
-    /// The number of messages that exceed the limits of the decoder, and the frame of the first one.
-    oversized_messages: Option<(u64, u32)>,
+    /// The messages that exceed the limits of the decoder.
+    oversized_messages: Option<Sightings>,
 }
 
 impl MessageQueue {
@@ -225,7 +225,7 @@ impl PduObserver for MessageQueue {
         }
         let is_selected = self.times.as_ref().is_none_or(|times| times.contains(&pdu.frame.time));
         if is_selected && tape.is_limited() {
-            count_with_example(&mut self.oversized_messages, pdu.frame.frame);
+            count_sighting(&mut self.oversized_messages, pdu.frame.frame);
         }
         let body = dissection.evidence(pdu.captured, tape);
         let is_one_way = body.is_some_and(|view| !expects_response(view));

@@ -5,7 +5,7 @@ use kraft_net::tls::TlsEvent;
 use kraft_net::{Exchange, ForeignProtocol, Side, TcpEvent, TcpFrame};
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RESPONSE};
 use kraft_protocol::util::{Endpoint, FrameRef, Name, NameKind, TimeDelta, Timestamp};
-use kraft_state::facts::{ClientKey, Facts, RequestInfo, raft_node_id};
+use kraft_state::facts::{ClientKey, ClusterName, Facts, RequestInfo, raft_node_id};
 use kraft_state::thresholds::{
     EPISODE_GAP, LATE_RESPONSE, MAX_NORMAL_WAIT, NODE_RETRY_INTERVAL, REPEATED, STALE, WRONG_ADDRESS,
 };
@@ -29,7 +29,7 @@ pub struct Context<'a> {
     /// The session of the connection: versions, user and node ids.
     pub(crate) session: &'a Session,
     /// The cluster and the broker that it is about.
-    pub(crate) subject: Option<(Name, i32)>,
+    pub(crate) subject: Option<(ClusterName, i32)>,
     /// The state of that broker.
     pub(crate) broker: Option<&'a Broker>,
     /// For a response: its request, if that was captured.

@@ -12,7 +12,7 @@ use kraft_protocol::schema::messages::{
 use kraft_protocol::util::{Direction, NameKind, TimeDelta};
 use kraft_protocol::views::AnyMessage;
 use kraft_state::facts::redirects::NOT_LEADER;
-use kraft_state::facts::{Facts, RequestInfo};
+use kraft_state::facts::{ClusterName, Facts, RequestInfo};
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME};
 use kraft_state::{Leader, NodeId};
 
@@ -231,7 +231,7 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
     let state = context.state;
     let server = context.facts.server;
     let requested = match context.facts.request_info {
-        RequestInfo::Registration(registration) => Some(registration.cluster),
+        RequestInfo::Registration(registration) => Some(registration.cluster_id),
         other => other.quorum_request().and_then(|request| request.cluster),
     };
     let accepted = state.endpoints.servers.get(server).cluster;
@@ -254,7 +254,7 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
         ),
         (None, _) => say!("Controller {server} belongs to another cluster", server),
     };
-    let remedy = storage::for_wrong_cluster(requested.map(|id| state.cluster_key(id)), state);
+    let remedy = storage::for_wrong_cluster(requested.map(|id| state.cluster_key(ClusterName::of_id(id))), state);
     WRONG_CLUSTER
         .at(range, cause, remedy)
         .citing(accepted.map(|accepted| accepted.evidence))

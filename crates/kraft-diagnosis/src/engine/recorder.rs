@@ -204,7 +204,7 @@ impl FailureSink for Recorder<'_> {
         self.engine.evict_at_limit(self.state);
         if let Some(server) = self.origin.attributes.server {
             let state = self.state;
-            let has_id = |cluster: &ClusterKey| state.known_cluster_id(state.cluster_name(*cluster)).is_some();
+            let has_id = |cluster: &ClusterKey| state.cluster_id(*cluster).is_some();
             failure.seen_in = state.known_cluster_at(server);
             failure.seen_beside = Some(state.cluster_at(server)).filter(has_id);
         }

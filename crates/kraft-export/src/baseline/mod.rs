@@ -30,7 +30,7 @@ use kraft_state::facts::offsets::committed_offsets;
 use kraft_state::facts::{
     ClientKey, GroupRequest, MemberAction, PartitionEntry, Registration, listener_protocols, read_partitions,
 };
-use kraft_state::{ClientRole, Connection, State, count_with_example, is_fetch_api, is_regular_api};
+use kraft_state::{ClientRole, Connection, Sightings, State, count_sighting, is_fetch_api, is_regular_api};
 
 use self::behavior::{Behavior, ProgramBehaviors, client_name, name_of_topic};
 use self::settings::SettingSource;
@@ -139,10 +139,10 @@ pub struct BaselineBuilder {
     /// Whether there are more than [`limits::BEHAVIORS`], or more names than can be kept.
     is_overflowing: bool,
     cursor: RecordCursor,
-    /// The number of requests that are cut or malformed, and the frame of the first one.
-    damaged: Option<(u64, u32)>,
-    /// The number of requests that exceed the limits of the decoder, and the frame of the first one.
-    oversized: Option<(u64, u32)>,
+    /// The requests that are cut or malformed.
+    damaged: Option<Sightings>,
+    /// The requests that exceed the limits of the decoder.
+    oversized: Option<Sightings>,
 }
 
 impl BaselineBuilder {
@@ -249,7 +249,7 @@ impl BaselineBuilder {
         self.add_api(request);
         let decoded = dissection.body.zip(dissection.evidence(pdu.captured, tape));
         let (Some((message, body)), None) = (decoded, tape.stop()) else {
-            count_with_example(&mut self.damaged, pdu.frame.frame);
+            count_sighting(&mut self.damaged, pdu.frame.frame);
             return;
         };
         if let Some(registration) = body.cast() {
@@ -269,8 +269,8 @@ impl BaselineBuilder {
         if message.id == PRODUCE_REQUEST.id {
             match self.add_producer(client, &body, WorkBudget::of_message(pdu.captured.len()), state) {
                 Ok(()) => {}
-                Err(BatchError::Malformed) => count_with_example(&mut self.damaged, pdu.frame.frame),
-                Err(BatchError::TooLarge) => count_with_example(&mut self.oversized, pdu.frame.frame),
+                Err(BatchError::Malformed) => count_sighting(&mut self.damaged, pdu.frame.frame),
+                Err(BatchError::TooLarge) => count_sighting(&mut self.oversized, pdu.frame.frame),
             }
         }
     }

@@ -6,7 +6,7 @@ use kraft_protocol::decode::records::BatchError;
 use kraft_protocol::util::Name;
 use kraft_report::NotRead;
 use kraft_report::not_read::{MESSAGES, describe_oversized_messages, describe_undecoded};
-use kraft_state::{State, count_with_example};
+use kraft_state::{Sightings, State, count_sighting};
 
 use super::filter::RecordFilter;
 use super::transfer::Transfer;
@@ -15,13 +15,13 @@ use super::transfer::Transfer;
 #[derive(Debug, Default)]
 pub(super) struct UnreadRecords {
     /// The Produce requests and Fetch responses that are cut, malformed, or of an unknown version.
-    pub(super) messages: Option<(u64, u32)>,
+    pub(super) messages: Option<Sightings>,
 
     /// The Produce requests that could not wait for their responses.
-    pub(super) given_up: Option<(u64, u32)>,
+    pub(super) given_up: Option<Sightings>,
 
-    malformed_batches: Option<(u64, u32)>,
-    oversized_messages: Option<(u64, u32)>,
+    malformed_batches: Option<Sightings>,
+    oversized_messages: Option<Sightings>,
     /// The placeholders of the topic ids that the filter has rejected without knowing their names.
     pub(super) skipped_ids: BTreeSet<Name>,
 }
@@ -31,11 +31,11 @@ impl UnreadRecords {
     pub(super) fn add_batch(&mut self, error: BatchError, transfer: &mut Transfer) {
         match error {
             _ if !transfer.is_selected => {}
-            BatchError::Malformed => count_with_example(&mut self.malformed_batches, transfer.frame),
+            BatchError::Malformed => count_sighting(&mut self.malformed_batches, transfer.frame),
             BatchError::TooLarge if transfer.is_limited => {}
             BatchError::TooLarge => {
                 transfer.is_limited = true;
-                count_with_example(&mut self.oversized_messages, transfer.frame);
+                count_sighting(&mut self.oversized_messages, transfer.frame);
             }
         }
     }

@@ -6,7 +6,9 @@ use kraft_net::tls::DecryptionFailure;
 use kraft_protocol::schema;
 use kraft_protocol::schema::ApiVersion;
 use kraft_protocol::util::{Name, NameTable, Overflow, limits};
-use kraft_state::{ByteAccount, Frontend, State, TlsHint, UnreadBytes, UnreadExample, UnreadReason, tls_servers};
+use kraft_state::{
+    ByteAccount, Frontend, Sightings, State, TlsHint, UnreadBytes, UnreadExample, UnreadReason, tls_servers,
+};
 
 use super::entries::MAX_ENTRIES;
 use crate::data::not_read::{NotRead, NotReadReason};
@@ -122,12 +124,15 @@ pub const MESSAGES: [&str; 2] = ["A message", "messages"];
 /// The entry for a number of items that could not be decoded, and the frame of the first one; `None` if there are none.
 /// `one` is their singular as it starts a sentence, and `many` their plural. `predicate` must fit both.
 pub fn describe_undecoded(
-    count_and_frame: Option<(u64, u32)>,
+    sightings: Option<Sightings>,
     [one, many]: [&str; 2],
     predicate: &str,
     remedy: &str,
 ) -> Option<NotRead> {
-    let (count, frame) = count_and_frame?;
+    let Sightings {
+        count,
+        first_frame: frame,
+    } = sightings?;
     let text = match count {
         1 => format!("{one} in frame {frame} {predicate}"),
         _ => format!("{count} {many}, the first one in frame {frame}, {predicate}"),
@@ -151,9 +156,9 @@ pub fn describe_once(reason: NotReadReason, text: &str, remedy: &str) -> NotRead
 }
 
 /// The entry for a number of messages that exceed their limits, and the frame of the first one; `None` if there are none.
-pub fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -> Option<NotRead> {
+pub fn describe_oversized_messages(sightings: Option<Sightings>) -> Option<NotRead> {
     let mut entry = describe_undecoded(
-        count_and_frame,
+        sightings,
         MESSAGES,
         "exceeded the limits of decompression or decoding, so some records or fields were not read",
         &format!(
@@ -169,7 +174,7 @@ pub fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -> Optio
 /// The entry for the produced batches that may be invalid; `None` if there are none.
 fn describe_unverified_batches(state: &State) -> Option<NotRead> {
     let mut entry = describe_undecoded(
-        state.capture.unverified.count_and_frame(),
+        state.capture.unverified.sightings(),
         ["A produced batch", "produced batches"],
         "exceeded the limits of decompression, and no response shows that the broker has accepted the records",
         "Check whether the topic has these records. With acks=0, no response can show that. To check only the header and \
@@ -517,7 +522,7 @@ impl NotReadList<'_> {
     }
 
     fn add_doubtful_messages(&mut self, count: u64, first: UnreadExample) {
-        self.entries.extend(describe_undecoded(first.frame.map(|frame| (count, frame)), MESSAGES,
+        self.entries.extend(describe_undecoded(first.frame.map(|first_frame| Sightings { count, first_frame }), MESSAGES,
             "could not be read as valid Kafka. The capture lacks a part of the connection, so the sender may not be at fault",
             "Start the capture before the client connects, and use no snap length",
         ));
@@ -629,7 +634,11 @@ impl NotReadList<'_> {
 
     /// Adds the segments that were captured after their acknowledgment.
     fn add_late_segments(&mut self) {
-        let Some((count, frame)) = self.state.capture.coverage.late_segments else {
+        let Some(Sightings {
+            count,
+            first_frame: frame,
+        }) = self.state.capture.coverage.late_segments
+        else {
             return;
         };
         let frame = i64::from(frame);

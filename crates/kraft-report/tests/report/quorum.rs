@@ -35,9 +35,10 @@ fn final_quorum(capture: &str) -> FinalQuorum {
     let DissectedCapture { analysis, .. } = dissect_capture(&path);
     let quorums = &analysis.state().cluster.quorums;
     let cluster = only_cluster(quorums);
+    let names = &analysis.state().names;
     assert_eq!(
-        analysis.state().names.bytes(cluster).len(),
-        22,
+        cluster.id(names).map(|id| names.bytes(id).len()),
+        Some(22),
         "{capture} names its cluster"
     );
     let quorum = quorums.get(cluster).expect("the quorum should be known");

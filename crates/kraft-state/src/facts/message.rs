@@ -17,6 +17,7 @@ use super::quorum::{PendingQuorumRequest, QuorumMessage};
 use super::registration::{HeartbeatRequest, HeartbeatResponse, Registration};
 use super::sasl::SaslStep;
 use super::versions::ApiVersions;
+use crate::facts::ClusterName;
 
 /// The content of a message that both the checks and the state need, read once for both.
 #[derive(Clone, Debug)]
@@ -171,7 +172,7 @@ pub struct Facts<'a> {
     /// The metadata records in the message.
     pub log: &'a [LogEntry],
     /// For a quorum message: its content, and the cluster of the quorum.
-    pub quorum_message: Option<(&'a QuorumMessage<'a>, Name)>,
+    pub quorum_message: Option<(&'a QuorumMessage<'a>, ClusterName)>,
 }
 
 impl Facts<'_> {
@@ -204,10 +205,10 @@ impl Facts<'_> {
     }
 
     /// The cluster and the id of the broker in a BrokerRegistration or BrokerHeartbeat exchange; `None` for other APIs.
-    pub fn broker(&self) -> Option<(Name, i32)> {
+    pub fn broker(&self) -> Option<(ClusterName, i32)> {
         match (self.content, self.request_info) {
-            (MessageContent::Registration(request), _) => Some((request.cluster, request.broker)),
-            (_, RequestInfo::Registration(request)) => Some((request.cluster, request.broker)),
+            (MessageContent::Registration(request), _) => Some((request.cluster(), request.broker)),
+            (_, RequestInfo::Registration(request)) => Some((request.cluster(), request.broker)),
             (MessageContent::Heartbeat(request), _) | (_, RequestInfo::Heartbeat(request)) => {
                 Some((request.cluster, request.broker))
             }

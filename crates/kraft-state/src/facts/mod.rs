@@ -2,6 +2,7 @@
 
 pub mod admin;
 mod client;
+mod cluster_name;
 mod errors;
 pub mod fetch;
 pub mod group;
@@ -26,6 +27,7 @@ pub mod versions;
 pub use admin::{Acl, AdminRequest, ChangeSubject, ChangeValue, ClusterChange, ConfigKey};
 pub(crate) use client::ForwardedClient;
 pub use client::{ClientKey, raft_node_id};
+pub use cluster_name::ClusterName;
 pub(crate) use errors::ResponseErrors;
 pub use errors::{NO_TOPIC_ID, ResponseError, TopicPartition};
 pub use fetch::{FetchConfig, FetchLimits, FetchedPartition};

@@ -12,6 +12,8 @@ use kraft_protocol::views::{
 };
 use smallvec::SmallVec;
 
+use crate::facts::ClusterName;
+
 /// The ids of a broker's log directories. Up to two need no allocation.
 pub(crate) type Directories = SmallVec<[u8; 16], 2>;
 
@@ -83,8 +85,8 @@ pub fn listener_protocols(request: BrokerRegistrationRequest<'_>) -> impl Iterat
 /// A BrokerRegistration request.
 #[derive(Clone, Debug)]
 pub struct Registration {
-    /// The cluster id.
-    pub cluster: Name,
+    /// The cluster id that the broker claims, which may be empty.
+    pub cluster_id: Name,
     /// The broker id.
     pub broker: i32,
     /// The incarnation id, which is new with each start of the broker.
@@ -108,6 +110,11 @@ pub struct Registration {
 }
 
 impl Registration {
+    /// The cluster that the broker claims.
+    pub const fn cluster(&self) -> ClusterName {
+        ClusterName::of_id(self.cluster_id)
+    }
+
     /// Whether the broker is known not to list a feature.
     pub fn lacks_feature(&self, name: Name) -> bool {
         self.is_complete && self.features.iter().all(|feature| feature.name != name)
@@ -121,9 +128,9 @@ impl Registration {
         names: &NameTable,
     ) -> Option<Registration> {
         let broker = request.broker_id()?;
-        let cluster = names.intern(NameKind::Cluster, request.cluster_id()?);
+        let cluster_id = names.intern(NameKind::Cluster, request.cluster_id()?);
         // Clusters whose ids do not fit into the name table cannot be told apart.
-        if !cluster.is_known() {
+        if !cluster_id.is_known() {
             return None;
         }
         let incarnation = request.incarnation_id()?;
@@ -140,7 +147,7 @@ impl Registration {
             || request.log_dirs().nth(REGISTRATION_ENTRIES).is_some();
 
         Some(Registration {
-            cluster,
+            cluster_id,
             broker,
             incarnation,
             origin: RegistrationOrigin {
@@ -162,7 +169,7 @@ impl Registration {
 #[derive(Clone, Copy, Debug)]
 pub struct HeartbeatRequest {
     /// The cluster of the broker, or a placeholder for it. The message itself has no cluster id.
-    pub cluster: Name,
+    pub cluster: ClusterName,
     /// The broker id.
     pub broker: i32,
     /// The broker epoch.
@@ -177,7 +184,7 @@ pub struct HeartbeatRequest {
 
 impl HeartbeatRequest {
     /// Reads a request. Returns `None` if the capture ends before the broker epoch.
-    pub fn read(request: BrokerHeartbeatRequest, cluster: Name) -> Option<HeartbeatRequest> {
+    pub fn read(request: BrokerHeartbeatRequest, cluster: ClusterName) -> Option<HeartbeatRequest> {
         Some(HeartbeatRequest {
             cluster,
             broker: request.broker_id()?,

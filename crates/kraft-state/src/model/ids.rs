@@ -3,11 +3,11 @@
 //! A `node.id` is only unique within its cluster, and many messages of nodes have no cluster id, so a placeholder stands
 //! for the cluster until a message names it.
 
-use kraft_protocol::util::{Name, NameKind};
+use crate::facts::ClusterName;
 
 /// Identifies a cluster for the whole capture: by its id, or by one of its hosts if its nodes were seen before that id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ClusterKey(pub(crate) Name);
+pub struct ClusterKey(pub(crate) ClusterName);
 
 impl ClusterKey {
     /// The node with this `node.id` in the cluster.
@@ -17,7 +17,7 @@ impl ClusterKey {
 
     /// Whether the key is a host, which stands for the cluster of the hosts that are related to it.
     pub(crate) fn is_host(self) -> bool {
-        self.0.kind() == NameKind::Host
+        self.0.host().is_some()
     }
 }
 

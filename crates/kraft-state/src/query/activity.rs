@@ -57,9 +57,7 @@ impl State {
                 *end = std::cmp::max_by_key(*end, last, |at| at.frame);
             }
         }
-        ends.retain(|cluster, _| {
-            !running.contains(cluster) && self.known_cluster_id(self.cluster_name(*cluster)).is_some()
-        });
+        ends.retain(|cluster, _| !running.contains(cluster) && self.cluster_id(*cluster).is_some());
         ends
     }
 
@@ -74,8 +72,8 @@ impl State {
         let named = connection
             .parties
             .named_cluster()
-            .or(connection.session.cluster)
-            .map(key_of);
+            .map(key_of)
+            .or_else(|| Some(self.key_for_name(connection.session.cluster?, server.host)));
         let assumed = connection.parties.cluster().map(key_of);
         match assumed.and_then(|former| self.successor_at(server, former)) {
             Some(successor) => {

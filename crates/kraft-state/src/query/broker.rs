@@ -1,7 +1,8 @@
 //! Looks up brokers and their session timeouts, and tells brokers from controllers.
 
-use kraft_protocol::util::{Endpoint, Name, PduId, TimeDelta, Timestamp};
+use kraft_protocol::util::{Endpoint, PduId, TimeDelta, Timestamp};
 
+use crate::facts::ClusterName;
 use crate::model::cluster::DEFAULT_SESSION_TIMEOUT;
 use crate::model::cluster::broker::{Broker, BrokerStatus, LogReader};
 use crate::model::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
@@ -11,7 +12,7 @@ use crate::state::State;
 
 impl State {
     /// The record of a broker, or `None` if no message has named it. The name of its cluster may be a placeholder.
-    pub fn broker(&self, cluster: Name, id: i32) -> Option<&Broker> {
+    pub fn broker(&self, cluster: ClusterName, id: i32) -> Option<&Broker> {
         self.cluster.brokers.all.get(&self.node_in(cluster, id))
     }
 
@@ -35,7 +36,7 @@ impl State {
     }
 
     /// The message that shows the end of a broker's controlled shutdown, unless another process has registered since.
-    pub fn completed_shutdown(&self, cluster: Name, id: i32) -> Option<PduId> {
+    pub fn completed_shutdown(&self, cluster: ClusterName, id: i32) -> Option<PduId> {
         let broker = self
             .broker(cluster, id)
             .filter(|broker| broker.status == BrokerStatus::Gone)?;
@@ -43,18 +44,18 @@ impl State {
     }
 
     /// The best estimate of a cluster's `broker.session.timeout.ms`.
-    pub fn session_timeout_of(&self, cluster: Name) -> TimeDelta {
+    pub fn session_timeout_of(&self, cluster: ClusterName) -> TimeDelta {
         self.timeout_bounds(cluster).estimate(self.assumed_session_timeout())
     }
 
     /// The bounds on a cluster's session timeout.
-    pub(crate) fn timeout_bounds(&self, cluster: Name) -> SessionTimeoutBounds {
+    pub(crate) fn timeout_bounds(&self, cluster: ClusterName) -> SessionTimeoutBounds {
         let bounds = self.cluster.timeouts.get(&self.cluster_key(cluster));
         bounds.copied().unwrap_or_default()
     }
 
     /// Why the session of a broker in `cluster` has ended by `now`. Returns `None` if the capture does not show that.
-    pub fn session_end(&self, cluster: Name, history: &HeartbeatHistory, now: Timestamp) -> Option<SessionEnd> {
+    pub fn session_end(&self, cluster: ClusterName, history: &HeartbeatHistory, now: Timestamp) -> Option<SessionEnd> {
         let bounds = self.timeout_bounds(cluster);
         match history.session_end(now, &bounds, self.assumed_session_timeout())? {
             SessionEnd::TimedOut(timeout) if self.capture.clock.observed_time(history.last.time, now) < timeout => None,

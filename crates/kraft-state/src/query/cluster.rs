@@ -10,7 +10,7 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{ConnectionId, Endpoint, Name, NameKind, NameOrigin, PduId};
 
-use crate::facts::{Facts, raft_node_id};
+use crate::facts::{ClusterName, Facts, raft_node_id};
 use crate::model::connection::parties::ClusterEvidence;
 use crate::model::endpoint::hosts::HostSet;
 use crate::model::ids::{ClusterKey, NodeId};
@@ -19,18 +19,18 @@ use crate::state::State;
 /// The keys of clusters.
 impl State {
     /// The key of a cluster id or a placeholder.
-    pub fn cluster_key(&self, cluster: Name) -> ClusterKey {
+    pub fn cluster_key(&self, cluster: ClusterName) -> ClusterKey {
         let known = self.cluster.keys.by_name.get(&cluster);
         known.copied().unwrap_or(ClusterKey(cluster))
     }
 
     /// The node with this `node.id` in a cluster whose name may be a placeholder.
-    pub fn node_in(&self, cluster: Name, id: i32) -> NodeId {
+    pub fn node_in(&self, cluster: ClusterName, id: i32) -> NodeId {
         self.cluster_key(cluster).node(id)
     }
 
     /// The name under which the quorum and the metadata log of a cluster are stored: its id, or else a placeholder.
-    pub fn cluster_name(&self, key: ClusterKey) -> Name {
+    pub fn cluster_name(&self, key: ClusterKey) -> ClusterName {
         self.cluster.keys.ids.get(&key).copied().unwrap_or(key.0)
     }
 
@@ -46,29 +46,25 @@ impl State {
         if self.cluster.keys.ids.len() < 2 {
             return None;
         }
-        self.known_cluster_id(self.cluster_name(key))
+        self.cluster_id(key)
     }
 
-    /// Returns `cluster` if it is a real cluster id, or `None` if it is a placeholder or empty.
-    pub fn known_cluster_id(&self, cluster: Name) -> Option<Name> {
-        if ClusterKey(cluster).is_host() || matches!(*self.names.bytes(cluster), [] | [0xff, _, _, _, _]) {
-            None
-        } else {
-            Some(cluster)
-        }
+    /// The id of a cluster, if it is known.
+    pub fn cluster_id(&self, key: ClusterKey) -> Option<Name> {
+        self.cluster_name(key).id(&self.names)
     }
 
     /// The key to use if nothing shows which cluster is meant.
     pub fn unknown_cluster(&self) -> ClusterKey {
-        ClusterKey(self.names.intern(NameKind::Cluster, b""))
+        ClusterKey(ClusterName::unknown(&self.names))
     }
 
     /// A host that is related to the nodes of a cluster. Returns `None` for the [unknown cluster](State::unknown_cluster).
     pub(super) fn host_in(&self, cluster: ClusterKey) -> Option<Name> {
-        if cluster.is_host() {
-            return Some(cluster.0);
-        }
-        self.cluster.keys.hosts.get(&cluster).copied()
+        cluster
+            .0
+            .host()
+            .or_else(|| self.cluster.keys.hosts.get(&cluster).copied())
     }
 
     /// Lets the name table intern names in the cluster that a connection had at `pdu`, which has this API key.
@@ -106,10 +102,11 @@ impl State {
         {
             return cluster;
         }
-        match self.host_set(server.host) {
-            HostSet::Other(host) => ClusterKey(host),
-            HostSet::Loopback => ClusterKey(self.names.intern(NameKind::Host, b"localhost")),
-        }
+        let host = match self.host_set(server.host) {
+            HostSet::Other(host) => host,
+            HostSet::Loopback => self.names.intern(NameKind::Host, b"localhost"),
+        };
+        ClusterKey(ClusterName::around_host(host))
     }
 
     /// The cluster of a server, if a message shows it.
@@ -132,20 +129,25 @@ impl State {
 
     /// The key of a cluster id that is seen at a host. A new id takes over the placeholder that the related hosts have used.
     pub(crate) fn key_for_id(&self, id: Name, host: Name) -> ClusterKey {
+        self.key_for_name(ClusterName::of_id(id), host)
+    }
+
+    /// Like [`key_for_id`](Self::key_for_id), for a name that may be a placeholder.
+    pub(super) fn key_for_name(&self, cluster: ClusterName, host: Name) -> ClusterKey {
         let keys = &self.cluster.keys;
-        if let Some(key) = keys.by_name.get(&id) {
+        if let Some(key) = keys.by_name.get(&cluster) {
             return *key;
         }
         match self.host_facts(host).cluster {
             Some(key) if key.is_host() && !keys.ids.contains_key(&key) => key,
-            _ => ClusterKey(id),
+            _ => ClusterKey(cluster),
         }
     }
 
     /// The cluster of a registration or a heartbeat without a cluster id: that of an earlier message on the connection, or
     /// else that of the server. Returns `None` if the server has several, or if its cluster has accepted no registration
     /// during the capture.
-    pub fn cluster_of(&self, id: ConnectionId) -> Option<Name> {
+    pub fn cluster_of(&self, id: ConnectionId) -> Option<ClusterName> {
         let connection = self.connection(id);
         if connection.session.cluster.is_some() {
             return connection.session.cluster;
@@ -162,7 +164,7 @@ impl State {
 
     /// The cluster of a quorum message without a cluster id: that of an earlier message on the connection, or else that of
     /// the server. The name may be a placeholder.
-    pub fn cluster_of_log(&self, connection: ConnectionId) -> Name {
+    pub fn cluster_of_log(&self, connection: ConnectionId) -> ClusterName {
         let connection = self.connection(connection);
         let server = connection.endpoints[connection.likely_client().other()];
         let of_server = || self.cluster_name(self.cluster_at(server));
@@ -171,7 +173,7 @@ impl State {
 
     /// The cluster of a message between a node and a controller. The name may be a placeholder. Returns `None` for other
     /// messages.
-    pub fn cluster_of_node(&self, message: &Facts) -> Option<Name> {
+    pub fn cluster_of_node(&self, message: &Facts) -> Option<ClusterName> {
         if let Some((cluster, _)) = message.broker() {
             return Some(cluster);
         }
@@ -184,14 +186,9 @@ impl State {
 
     /// The cluster of the heartbeats on a connection.
     ///
-    /// If the registration was not captured, this is a placeholder that is different for each connection. The
-    /// placeholder cannot collide with a real cluster id, because it is not valid UTF-8.
-    pub(crate) fn cluster_of_heartbeats(&self, connection: ConnectionId) -> Name {
-        if let Some(cluster) = self.cluster_of(connection) {
-            return cluster;
-        }
-        let mut placeholder = [0xff; 5];
-        placeholder[1..].copy_from_slice(&connection.0.to_be_bytes());
-        self.names.intern(NameKind::Cluster, &placeholder)
+    /// If the registration was not captured, this is a placeholder that is different for each connection.
+    pub(crate) fn cluster_of_heartbeats(&self, connection: ConnectionId) -> ClusterName {
+        self.cluster_of(connection)
+            .unwrap_or_else(|| ClusterName::of_connection(connection, &self.names))
     }
 }

@@ -1,8 +1,8 @@
 //! Looks up the quorum of a cluster, its leader and its metadata log.
 
-use kraft_protocol::util::{Name, Timestamp};
+use kraft_protocol::util::Timestamp;
 
-use crate::facts::{Facts, LogEntry};
+use crate::facts::{ClusterName, Facts, LogEntry};
 use crate::model::cluster::log::MetadataLog;
 use crate::model::cluster::quorum::{Leader, Quorum};
 use crate::model::ids::ClusterKey;
@@ -15,7 +15,7 @@ impl State {
     }
 
     /// The last known leader of a cluster's quorum, or `None` if there was none or the quorum has no leader now.
-    pub fn last_leader(&self, cluster: Name) -> Option<Leader> {
+    pub fn last_leader(&self, cluster: ClusterName) -> Option<Leader> {
         let quorum = self.quorum_of(self.cluster_key(cluster))?;
         if quorum.leaderless().is_some() {
             return None;
@@ -24,7 +24,7 @@ impl State {
     }
 
     /// The metadata log of a cluster, or `None` if none of it was captured.
-    pub fn log(&self, cluster: Name) -> Option<&MetadataLog> {
+    pub fn log(&self, cluster: ClusterName) -> Option<&MetadataLog> {
         self.cluster.logs.get(&cluster).filter(|log| log.has_records)
     }
 

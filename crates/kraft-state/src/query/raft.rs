@@ -1,10 +1,10 @@
 //! Interprets a quorum message in the light of the state before it. Both the checks and the state updates use this.
 
 use kraft_protocol::schema::error_codes;
-use kraft_protocol::util::{ConnectionId, Name, NameKind, Timestamp};
+use kraft_protocol::util::{ConnectionId, NameKind, Timestamp};
 use smallvec::SmallVec;
 
-use crate::facts::{Facts, LeaderAndEpoch, QuorumContent, QuorumMessage, Vote};
+use crate::facts::{ClusterName, Facts, LeaderAndEpoch, QuorumContent, QuorumMessage, Vote};
 use crate::model::cluster::log_fetch::LogFetch;
 use crate::model::cluster::node_state::{NodeProgress, NodeState};
 use crate::model::cluster::quorum::{Leader, LeaderlessPeriod};
@@ -21,9 +21,9 @@ const NOT_LEADER: i64 = error_codes::code("NOT_LEADER_OR_FOLLOWER");
 pub const MANY_REGISTRATION_ATTEMPTS: u32 = 4;
 
 /// The cluster that a message is about: the one that it names, or else the best guess from the state.
-pub fn cluster_of_message(message: &QuorumMessage, connection: ConnectionId, state: &State) -> Name {
+pub fn cluster_of_message(message: &QuorumMessage, connection: ConnectionId, state: &State) -> ClusterName {
     match message.cluster {
-        Some(id) => state.names.intern(NameKind::Cluster, id),
+        Some(id) => ClusterName::of_id(state.names.intern(NameKind::Cluster, id)),
         None => state.cluster_of_log(connection),
     }
 }
@@ -80,7 +80,7 @@ pub fn has_waited(node: &NodeState, state: &State) -> bool {
 /// may not be captured.
 pub fn silent_voters<'a>(
     message: &QuorumMessage,
-    cluster: Name,
+    cluster: ClusterName,
     now: Timestamp,
     state: &'a State,
 ) -> Option<(SmallVec<i32, 8>, &'a NodeProgress)> {
@@ -130,7 +130,7 @@ pub struct LostLeader {
 }
 
 /// Detects a message that shows that the quorum has been without a leader for too long.
-pub fn lost_leader(facts: &Facts, message: &QuorumMessage, cluster: Name, state: &State) -> Option<LostLeader> {
+pub fn lost_leader(facts: &Facts, message: &QuorumMessage, cluster: ClusterName, state: &State) -> Option<LostLeader> {
     let quorum = state.cluster.quorums.get(cluster)?;
     let period = quorum.leaderless()?;
     if !shows_no_leader(facts, message, state) {
@@ -176,7 +176,13 @@ pub fn lost_leader(facts: &Facts, message: &QuorumMessage, cluster: Name, state:
 }
 
 /// Whether `message` is a Fetch request from a second process with the `node.id` `node`.
-pub fn is_duplicate_node(facts: &Facts, message: &QuorumMessage, cluster: Name, node: i32, state: &State) -> bool {
+pub fn is_duplicate_node(
+    facts: &Facts,
+    message: &QuorumMessage,
+    cluster: ClusterName,
+    node: i32,
+    state: &State,
+) -> bool {
     let QuorumContent::FetchRequest { epoch, .. } = message.content else {
         return false;
     };
@@ -194,7 +200,7 @@ pub fn is_duplicate_node(facts: &Facts, message: &QuorumMessage, cluster: Name, 
 }
 
 /// Whether the server of a message has the `node.id` `node`. No controller fetches from itself.
-pub fn fetches_from_itself(facts: &Facts, cluster: Name, node: i32, state: &State) -> bool {
+pub fn fetches_from_itself(facts: &Facts, cluster: ClusterName, node: i32, state: &State) -> bool {
     let Some(server) = state.endpoints.servers.get(facts.server).node else {
         return false;
     };
@@ -202,14 +208,14 @@ pub fn fetches_from_itself(facts: &Facts, cluster: Name, node: i32, state: &Stat
 }
 
 /// Whether `node` is the leader of a later epoch than `epoch`. The real leader would know its own epoch.
-fn leads_later_epoch(cluster: Name, node: i32, epoch: i32, state: &State) -> bool {
+fn leads_later_epoch(cluster: ClusterName, node: i32, epoch: i32, state: &State) -> bool {
     let leader = state.cluster.quorums.get(cluster).and_then(|quorum| quorum.leader());
     epoch >= 0 && leader.is_some_and(|leader| leader.node == node && leader.epoch > epoch)
 }
 
 /// Whether the first request on a connection comes from another process than the one that is known by this `node.id`:
 /// that one is still fetching on another connection, and has a higher correlation id.
-fn runs_beside_original(facts: &Facts, cluster: Name, node: i32, state: &State) -> bool {
+fn runs_beside_original(facts: &Facts, cluster: ClusterName, node: i32, state: &State) -> bool {
     let Some(fetch) = log_fetch(facts) else { return false };
     let Some(original) = state
         .cluster

@@ -4,8 +4,9 @@
 //! fenced the broker, its session may have expired, or there may be no controller left to respond.
 
 use foldhash::HashSet;
-use kraft_protocol::util::{Name, PduId, Timestamp};
+use kraft_protocol::util::{PduId, Timestamp};
 
+use crate::facts::ClusterName;
 use crate::model::cluster::broker::{Broker, BrokerStatus};
 use crate::model::cluster::heartbeat::SessionEnd;
 use crate::model::cluster::node_state::NodeState;
@@ -51,7 +52,7 @@ impl State {
     }
 
     /// Brings the last reported status of a broker up to date with the end of the capture.
-    fn current_status(&self, cluster: Name, broker: &Broker) -> ProcessStatus {
+    fn current_status(&self, cluster: ClusterName, broker: &Broker) -> ProcessStatus {
         let reported = ProcessStatus::Known(broker.announced_status());
         let Some(heartbeat) = broker.heartbeat else {
             return reported;
@@ -80,7 +81,7 @@ impl State {
     }
 
     /// The last heartbeat response to a broker, if no controller could have responded since.
-    fn last_response_before_outage(&self, cluster: Name, broker: &Broker, now: Timestamp) -> Option<PduId> {
+    fn last_response_before_outage(&self, cluster: ClusterName, broker: &Broker, now: Timestamp) -> Option<PduId> {
         let (response, response_at) = broker.last_heartbeat_response?;
         if now - response_at < MISSED_RESPONSE {
             return None;
@@ -111,7 +112,7 @@ impl State {
 
     /// The time of the first attempt, if a broker has tried to register several times without a decision and is still
     /// trying.
-    pub fn retrying_since(&self, cluster: Name, id: i32) -> Option<Timestamp> {
+    pub fn retrying_since(&self, cluster: ClusterName, id: i32) -> Option<Timestamp> {
         let attempt = self.broker(cluster, id)?.last_attempt?;
         let tried_for = attempt.time - attempt.first_time;
         let is_stuck = attempt.retries > MAX_DISCOVERY_RETRIES || tried_for >= MAX_DISCOVERY_TIME;
@@ -195,9 +196,9 @@ mod tests {
     }
 
     /// The status of broker 1 at the end of the capture.
-    fn final_status(state: &mut State, cluster: Name) -> ProcessStatus {
+    fn final_status(state: &mut State, cluster: ClusterName) -> ProcessStatus {
         let node = state.node_in(cluster, 1);
-        let cluster = state.known_cluster_id(cluster);
+        let cluster = cluster.id(&state.names);
         let process = state
             .cluster
             .brokers
@@ -207,7 +208,7 @@ mod tests {
     }
 
     /// Adds a running broker 1 that has sent a heartbeat every two seconds, the last one at 20 s.
-    fn add_running_broker(state: &mut State, cluster: Name) {
+    fn add_running_broker(state: &mut State, cluster: ClusterName) {
         let mut timeout = state.timeout_bounds(cluster);
         let heartbeat_at = |second| Heartbeat {
             time: at(second),
@@ -233,7 +234,7 @@ mod tests {
     #[test]
     fn each_cluster_has_its_own_session_timeout() {
         let mut state = State::default();
-        let clusters = [b"a", b"b"].map(|name| state.names.intern(NameKind::Cluster, name));
+        let clusters = [b"a", b"b"].map(|name| ClusterName::of_id(state.names.intern(NameKind::Cluster, name)));
         for cluster in clusters {
             add_running_broker(&mut state, cluster);
         }
@@ -252,7 +253,7 @@ mod tests {
     #[test]
     fn without_a_controller_nobody_knows_whether_a_broker_is_fenced() {
         let mut state = State::default();
-        let cluster = state.names.intern(NameKind::Cluster, b"a");
+        let cluster = ClusterName::of_id(state.names.intern(NameKind::Cluster, b"a"));
         add_running_broker(&mut state, cluster);
         let final_status = |state: &mut State| final_status(state, cluster);
 
@@ -292,14 +293,14 @@ mod tests {
     #[test]
     fn a_process_that_was_replaced_is_gone() {
         let mut state = State::default();
-        let cluster = state.names.intern(NameKind::Cluster, b"a");
+        let cluster = ClusterName::of_id(state.names.intern(NameKind::Cluster, b"a"));
         add_running_broker(&mut state, cluster);
         state.now = at(21);
         let mut heartbeat = |epoch| {
             state
                 .cluster
                 .brokers
-                .record_heartbeat(ClusterKey(cluster).node(1), Some(cluster), epoch, PduId(0))
+                .record_heartbeat(ClusterKey(cluster).node(1), cluster.id(&state.names), epoch, PduId(0))
                 .expect("the process is not evicted")
         };
         let [before, now] = [heartbeat(5), heartbeat(7)];
@@ -316,11 +317,11 @@ mod tests {
     #[test]
     fn a_rejected_process_does_not_inherit_the_status_of_the_registered_one() {
         let mut state = State::default();
-        let cluster = state.names.intern(NameKind::Cluster, b"a");
+        let cluster = ClusterName::of_id(state.names.intern(NameKind::Cluster, b"a"));
         add_running_broker(&mut state, cluster);
         let process = state.cluster.brokers.record_registration(
             ClusterKey(cluster).node(1),
-            Some(cluster),
+            cluster.id(&state.names),
             Some([2; 16]),
             Endpoint::UNKNOWN,
             PduId(30),

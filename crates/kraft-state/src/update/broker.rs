@@ -4,14 +4,15 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use kraft_net::PduIndex;
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, PduRef, is_loopback};
+use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, PduId, PduRef, is_loopback};
 use kraft_protocol::views::{AnyMessage, BrokerRegistrationRequest, BrokerRegistrationResponse, View};
 
 use super::quorum::record_supported_level;
 use crate::facts::{
-    Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, first_listeners, offline_directories,
+    ClusterName, Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, first_listeners,
+    offline_directories,
 };
-use crate::model::capture::coverage::count_with_example;
+use crate::model::capture::coverage::count_sighting;
 use crate::model::cluster::broker::{
     AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, RegistrationAttempt,
 };
@@ -38,8 +39,8 @@ const MAX_EPOCH_IN_NEW_CLUSTER: i64 = 50;
 pub(super) fn on_registration_request(facts: &Facts, registration: Option<&Registration>, state: &mut State) {
     let broker_id = match registration {
         Some(registration) => {
-            state.connection_mut(facts.connection).session.cluster = Some(registration.cluster);
-            let broker = state.broker_mut(registration.cluster, registration.broker);
+            state.connection_mut(facts.connection).session.cluster = Some(registration.cluster());
+            let broker = state.broker_mut(registration.cluster(), registration.broker);
             record_attempt(facts, registration, broker);
             Some(registration.broker)
         }
@@ -52,7 +53,7 @@ pub(super) fn on_registration_request(facts: &Facts, registration: Option<&Regis
         record_listeners(facts, request, node, state);
     }
     if registration.is_some_and(|registration| registration.is_oversized) {
-        count_with_example(
+        count_sighting(
             &mut state.capture.coverage.oversized_registrations,
             facts.pdu_ref().frame,
         );
@@ -61,7 +62,7 @@ pub(super) fn on_registration_request(facts: &Facts, registration: Option<&Regis
 
     let cluster = state
         .cluster_of(facts.connection)
-        .and_then(|cluster| state.known_cluster_id(cluster));
+        .and_then(|cluster| cluster.id(&state.names));
 
     let listener = registration.map_or(Endpoint::UNKNOWN, |registration| registration.origin.listener);
     let incarnation = registration.map(|registration| registration.incarnation);
@@ -155,10 +156,10 @@ pub(super) fn on_registration_response(facts: &Facts, response: BrokerRegistrati
     let RequestInfo::Registration(registration) = facts.request_info else {
         return;
     };
-    record_controller_response(facts, registration.cluster, state);
+    record_controller_response(facts, registration.cluster(), state);
     infer_session_timeout(facts, registration, state);
 
-    let broker = state.broker_mut(registration.cluster, registration.broker);
+    let broker = state.broker_mut(registration.cluster(), registration.broker);
     broker.registration_error = facts.error_code().filter(|error| *error != NONE);
     if let Some(attempt) = broker
         .last_attempt
@@ -177,9 +178,9 @@ pub(super) fn on_registration_response(facts: &Facts, response: BrokerRegistrati
             epoch,
             origin: registration.origin,
         };
-        state.record_accepted_cluster(registration.cluster, facts, accepted.request);
+        state.record_accepted_cluster(registration.cluster_id, facts, accepted.request);
         for address in state.cluster.listeners.listed_in(request) {
-            state.forget_former_cluster(address, registration.cluster);
+            state.forget_former_cluster(address, registration.cluster_id);
         }
         record_acceptance(registration, accepted, facts.pdu_ref(), state);
     }
@@ -208,7 +209,7 @@ fn record_result_in_process(facts: &Facts, request: PduId, epoch: Option<i64>, s
 }
 
 /// Records whether the server of a response is the active controller of `cluster`.
-fn record_controller_response(facts: &Facts, cluster: Name, state: &mut State) {
+fn record_controller_response(facts: &Facts, cluster: ClusterName, state: &mut State) {
     let is_active = facts.error_code() != Some(NOT_CONTROLLER);
     state
         .cluster
@@ -219,10 +220,10 @@ fn record_controller_response(facts: &Facts, cluster: Name, state: &mut State) {
 
 /// Applies an accepted registration to the broker and to its cluster.
 fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration, response: PduRef, state: &mut State) {
-    let node = state.node_in(registration.cluster, registration.broker);
+    let node = state.node_in(registration.cluster(), registration.broker);
     state.apply_broker_event(node, BrokerEvent::Registered(registration.incarnation), response);
 
-    let is_first = !state.cluster.registrations.entry(registration.cluster).has_accepted;
+    let is_first = !state.cluster.registrations.entry(registration.cluster()).has_accepted;
     let broker = state.cluster.brokers.all.entry(node);
     if is_first && accepted.epoch <= MAX_EPOCH_IN_NEW_CLUSTER {
         broker.first_start = Some(response.time);
@@ -233,7 +234,7 @@ fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration
     broker.offline_directories.clear();
     let previous_directories = std::mem::replace(&mut broker.directories, registration.directories.clone());
 
-    let cluster = state.cluster.registrations.entry(registration.cluster);
+    let cluster = state.cluster.registrations.entry(registration.cluster());
     cluster.has_accepted = true;
     for dropped in previous_directories
         .iter()
@@ -261,7 +262,7 @@ fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration
 /// Narrows the bounds on the session timeout. The controller rejects a new process as a duplicate until the session of
 /// the previous process has expired.
 fn infer_session_timeout(facts: &Facts, registration: &Registration, state: &mut State) {
-    let cluster = registration.cluster;
+    let cluster = registration.cluster();
     let Some(broker) = state.broker(cluster, registration.broker) else {
         return;
     };
@@ -337,7 +338,7 @@ pub(super) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
     }
     *state.cluster.timeouts.entry(node.cluster) = bounds;
 
-    let cluster_id = state.known_cluster_id(cluster);
+    let cluster_id = cluster.id(&state.names);
     if let Some(process) = state
         .cluster
         .brokers
@@ -378,7 +379,7 @@ impl State {
         Some(())
     }
 
-    pub(crate) fn broker_mut(&mut self, cluster: Name, id: i32) -> &mut Broker {
+    pub(crate) fn broker_mut(&mut self, cluster: ClusterName, id: i32) -> &mut Broker {
         self.cluster.brokers.all.entry(self.node_in(cluster, id))
     }
 
@@ -408,7 +409,7 @@ impl State {
     }
 
     /// The bounds on a cluster's session timeout, which are added if it has none yet.
-    pub(crate) fn timeout_bounds_mut(&mut self, cluster: Name) -> &mut SessionTimeoutBounds {
+    pub(crate) fn timeout_bounds_mut(&mut self, cluster: ClusterName) -> &mut SessionTimeoutBounds {
         self.cluster.timeouts.entry(self.cluster_key(cluster))
     }
 }

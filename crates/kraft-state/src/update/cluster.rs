@@ -2,7 +2,7 @@
 
 use kraft_protocol::util::{Endpoint, FrameRef, Name, PduId};
 
-use crate::facts::{Facts, HeartbeatRequest};
+use crate::facts::{ClusterName, Facts, HeartbeatRequest};
 use crate::model::cluster::activity::ClusterActivity;
 use crate::model::endpoint::server::AcceptedCluster;
 use crate::model::ids::ClusterKey;
@@ -11,7 +11,7 @@ use crate::state::State;
 impl State {
     /// Assigns a key to the cluster in a node's message. Call this before any state of that cluster is stored.
     /// `cluster` is the id that the node claims, which may be wrong, or a placeholder.
-    pub(crate) fn record_claimed_cluster(&mut self, cluster: Name, server: Endpoint) {
+    pub(crate) fn record_claimed_cluster(&mut self, cluster: ClusterName, server: Endpoint) {
         let key = match self.cluster.keys.by_name.get(&cluster) {
             Some(key) => *key,
             None => self.add_cluster_name(cluster, server),
@@ -65,8 +65,8 @@ impl State {
         self.host_facts_mut(server.host).cluster = Some(key);
     }
 
-    fn add_cluster_name(&mut self, cluster: Name, server: Endpoint) -> ClusterKey {
-        let id = self.known_cluster_id(cluster);
+    fn add_cluster_name(&mut self, cluster: ClusterName, server: Endpoint) -> ClusterKey {
+        let id = cluster.id(&self.names);
         let key = match id {
             Some(id) => self.key_for_id(id, server.host),
             None => self.cluster_at(server),
@@ -75,14 +75,14 @@ impl State {
         keys.by_name.insert(cluster, key);
         keys.by_name.insert(key.0, key);
         keys.hosts.entry(key).or_insert(server.host);
-        if let Some(id) = id.or(self.known_cluster_id(key.0)) {
-            self.name_cluster(key, id);
+        if let Some(id) = id.or(key.0.id(&self.names)) {
+            self.name_cluster(key, ClusterName::of_id(id));
         }
         key
     }
 
     /// Records the id of a cluster, and moves there what is stored under its placeholder.
-    fn name_cluster(&mut self, key: ClusterKey, id: Name) {
+    fn name_cluster(&mut self, key: ClusterKey, id: ClusterName) {
         let all = &mut self.cluster;
         all.keys.ids.insert(key, id);
         if !key.is_host() {

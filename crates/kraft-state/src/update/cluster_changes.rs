@@ -3,7 +3,7 @@
 use kraft_protocol::util::{FrameRef, PduRef};
 
 use crate::facts::{ChangeSubject, ChangeValue, ClusterChange, Facts, NO_LEADER, Subject};
-use crate::model::capture::coverage::count_with_example;
+use crate::model::capture::coverage::count_sighting;
 use crate::model::partition::replicas::PartitionChange;
 use crate::model::timeline::changes::Change;
 use crate::model::timeline::cluster_changes::Author;
@@ -23,7 +23,7 @@ impl State {
     pub(super) fn record_hidden_change(&mut self, names: Subject, response: &Facts) {
         let changes = &mut self.timeline.cluster_changes;
         if changes.count_hidden(names, response.is_forwarded) >= REPEATED {
-            count_with_example(&mut self.capture.coverage.repeated_hidden_changes, response.frame);
+            count_sighting(&mut self.capture.coverage.repeated_hidden_changes, response.frame);
         }
     }
 

@@ -4,11 +4,11 @@ use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::records::batch_headers;
 use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::{FETCH_RESPONSE, PARTITION_CHANGE_RECORD};
-use kraft_protocol::util::{Name, PduRef, Timestamp};
+use kraft_protocol::util::{PduRef, Timestamp};
 use kraft_protocol::views::{PartitionChangeRecord, View};
 
 use crate::facts::log::decode_record;
-use crate::facts::{Facts, IsrUpdate, LogEntry, LogRecord, admin};
+use crate::facts::{ClusterName, Facts, IsrUpdate, LogEntry, LogRecord, admin};
 use crate::model::cluster::broker::{BrokerStatus, LoggedRegistration};
 use crate::model::cluster::life_cycle::BrokerEvent;
 use crate::model::ids::NodeId;
@@ -72,7 +72,7 @@ fn written_at(time_ms: i64, response: &Facts, state: &State) -> PduRef {
 }
 
 /// Applies a record about topics, log directories or the migration from ZooKeeper.
-fn update_cluster(facts: &Facts, entry: &LogEntry, cluster: Name, is_new: bool, state: &mut State) {
+fn update_cluster(facts: &Facts, entry: &LogEntry, cluster: ClusterName, is_new: bool, state: &mut State) {
     match &entry.record {
         LogRecord::Topic { name, id } => {
             state.names.record_topic_name(*id, *name, facts.id);
@@ -104,7 +104,7 @@ fn update_cluster(facts: &Facts, entry: &LogEntry, cluster: Name, is_new: bool, 
 }
 
 /// Applies a new record to the status of the broker that it names.
-fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, live_from: i64, state: &mut State) {
+fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: ClusterName, live_from: i64, state: &mut State) {
     let offset = entry.offset;
     let (id, change) = match entry.record {
         LogRecord::Registered { broker, .. } => (broker, BrokerChange::RegisteredInLog { offset }),
@@ -176,9 +176,9 @@ fn apply_status(
 
 /// Makes sure that the broker in a record has a process, and keeps its registration. A record that is not new only fills in
 /// what is still unknown.
-fn update_process(facts: &Facts, entry: &LogEntry, cluster: Name, is_new: bool, state: &mut State) {
+fn update_process(facts: &Facts, entry: &LogEntry, cluster: ClusterName, is_new: bool, state: &mut State) {
     let key = state.cluster_key(cluster);
-    let cluster = state.known_cluster_id(cluster);
+    let cluster = cluster.id(&state.names);
     let brokers = &mut state.cluster.brokers;
     match entry.record {
         LogRecord::Registered {
@@ -211,7 +211,7 @@ fn update_process(facts: &Facts, entry: &LogEntry, cluster: Name, is_new: bool, 
 }
 
 /// If a new record fences a broker after its last heartbeat, the time in between reveals the session timeout.
-fn infer_session_timeout(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut State) {
+fn infer_session_timeout(facts: &Facts, entry: &LogEntry, cluster: ClusterName, state: &mut State) {
     let LogRecord::Fenced {
         broker: id,
         fenced: true,
@@ -235,7 +235,7 @@ fn infer_session_timeout(facts: &Facts, entry: &LogEntry, cluster: Name, state: 
 }
 
 /// Applies the changes of partitions, topics, configs and ACLs in `batches` of the metadata log.
-fn apply_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State) {
+fn apply_changes(facts: &Facts, batches: &[u8], cluster: ClusterName, state: &mut State) {
     if batches.is_empty() {
         return;
     }

@@ -3,13 +3,13 @@
 use kraft_protocol::schema::METADATA_VERSION;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::FETCH_RESPONSE;
-use kraft_protocol::util::{Direction, Name};
+use kraft_protocol::util::Direction;
 use kraft_protocol::views::{Body, View};
 
 use crate::facts::quorum::UNKNOWN_SERVER_ERROR;
 use crate::facts::{
-    ChangeSubject, ChangeValue, Facts, LogRecord, PendingQuorumRequest, QuorumContent, QuorumMessage, RequestInfo,
-    VoterChange, quorum,
+    ChangeSubject, ChangeValue, ClusterName, Facts, LogRecord, PendingQuorumRequest, QuorumContent, QuorumMessage,
+    RequestInfo, VoterChange, quorum,
 };
 use crate::model::cluster::broker::LogReader;
 use crate::model::cluster::node_state::{Attempts, ControllerRegistrations, NodeState, SnapshotFetch};
@@ -34,7 +34,12 @@ const CLUSTER_ID_ACCEPTED: [i64; 4] = [
 ];
 
 /// Applies a quorum message of `cluster`. For a request, returns the data to keep until its response.
-pub(super) fn on_message(facts: &Facts, message: &QuorumMessage, cluster: Name, state: &mut State) -> RequestInfo {
+pub(super) fn on_message(
+    facts: &Facts,
+    message: &QuorumMessage,
+    cluster: ClusterName,
+    state: &mut State,
+) -> RequestInfo {
     let mut updater = QuorumUpdater {
         facts,
         message,
@@ -53,7 +58,7 @@ pub(super) fn on_message(facts: &Facts, message: &QuorumMessage, cluster: Name, 
 }
 
 /// Records the highest `metadata.version` that the registration of a broker or controller supports.
-pub(super) fn record_supported_level(facts: &Facts, cluster: Name, id: i32, state: &mut State) {
+pub(super) fn record_supported_level(facts: &Facts, cluster: ClusterName, id: i32, state: &mut State) {
     let level = match Body::new(facts.message) {
         Body::BrokerRegistrationRequest(request) => request
             .features()
@@ -75,7 +80,7 @@ pub(super) fn record_supported_level(facts: &Facts, cluster: Name, id: i32, stat
 struct QuorumUpdater<'a> {
     facts: &'a Facts<'a>,
     message: &'a QuorumMessage<'a>,
-    cluster: Name,
+    cluster: ClusterName,
     state: &'a mut State,
 }
 
@@ -299,7 +304,7 @@ impl QuorumUpdater<'_> {
         let node_in_own = self.state.node_in(self.cluster, node);
         let node_in_rejecting = self.state.cluster_at(server).node(node);
         if !self.state.is_identified(node_in_own) && !self.state.is_identified(node_in_rejecting) {
-            let cluster = self.state.known_cluster_id(self.cluster);
+            let cluster = self.cluster.id(&self.state.names);
             self.state
                 .cluster
                 .brokers

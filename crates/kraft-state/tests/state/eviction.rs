@@ -2,6 +2,7 @@
 
 use kraft_protocol::util::{NameKind, Overflow, limits};
 use kraft_state::State;
+use kraft_state::facts::ClusterName;
 use kraft_testing::findings::{all_findings, assert_no_failures, finding_texts};
 use kraft_testing::scenario::Scenario;
 use kraft_testing::scenes::broker::{register_broker, send_registration};
@@ -12,7 +13,7 @@ use kraft_testing::staging::state_mut;
 fn idle_brokers_are_evicted_for_new_ones() {
     let mut scenario = Scenario::new();
     let state = state_mut(&mut scenario.analysis);
-    let cluster = state.names.intern(NameKind::Cluster, CLUSTER.as_bytes());
+    let cluster = ClusterName::of_id(state.names.intern(NameKind::Cluster, CLUSTER.as_bytes()));
     let is_full = |id: &i32| {
         state.cluster.brokers.all.entry(state.node_in(cluster, *id));
         state.cluster.brokers.all.evictions() > 0

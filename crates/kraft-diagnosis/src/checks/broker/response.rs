@@ -7,10 +7,10 @@
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::error_codes;
 use kraft_protocol::schema::messages::BROKER_HEARTBEAT_REQUEST;
-use kraft_protocol::util::{Endpoint, Name, PduId, TimeDelta};
+use kraft_protocol::util::{Endpoint, PduId, TimeDelta};
 use kraft_protocol::views::BrokerRegistrationResponse;
 use kraft_state::facts::quorum::UNKNOWN_SERVER_ERROR;
-use kraft_state::facts::{Registration, RegistrationOrigin, RequestInfo};
+use kraft_state::facts::{ClusterName, Registration, RegistrationOrigin, RequestInfo};
 use kraft_state::thresholds::{MIN_OUTAGE_TIME, RESPONSE_TIMEOUT};
 use kraft_state::{Broker, BrokerStatus, DEFAULT_SESSION_TIMEOUT, Senders, State};
 
@@ -109,14 +109,14 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     });
 }
 
-fn check_registered(cluster: Name, id: i32, state: &State, out: &mut impl FailureSink) {
+fn check_registered(cluster: ClusterName, id: i32, state: &State, out: &mut impl FailureSink) {
     if let Some(failure) = not_registered(cluster, id, state) {
         out.stall(Component::Broker(state.node_in(cluster, id)), failure);
     }
 }
 
 /// The failure of a broker that has requested its registration, and has been neither accepted nor rejected.
-fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
+fn not_registered(cluster: ClusterName, id: i32, state: &State) -> Option<Failure> {
     if !state.cluster.brokers.is_registering(state.node_in(cluster, id)) {
         return None;
     }
@@ -171,7 +171,7 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
 ///
 /// Only the leader serves the log. So these fetches prove that the broker is alive, and that the capture has its traffic
 /// with the one controller that can accept it.
-fn time_without_retry(cluster: Name, id: i32, state: &State) -> Option<TimeDelta> {
+fn time_without_retry(cluster: ClusterName, id: i32, state: &State) -> Option<TimeDelta> {
     let broker = state.broker(cluster, id)?;
     let attempt = broker.last_attempt?;
     let is_in_log = broker
@@ -306,7 +306,7 @@ fn duplicate(context: &Context) -> Finding {
     let holder = holder(context, waiting);
     let heartbeat = holder.and(context.broker).and_then(Broker::heartbeat_despite_duplicate);
     let rival = heartbeat.map(|heartbeat| heartbeat.request);
-    let node = context.state.cluster.quorums.node(waiting.cluster, waiting.broker);
+    let node = context.state.cluster.quorums.node(waiting.cluster(), waiting.broker);
     // Both processes send heartbeats, or both read the metadata log.
     if let Some(proof) = rival.or_else(|| node?.fetches.proof_of_two_processes()) {
         let twins = same_id(id, holder.and_then(|(other, _)| twins::locate(here, other)));
@@ -340,7 +340,7 @@ fn duplicate(context: &Context) -> Finding {
 
 fn session_lingers(context: &Context) -> Option<Finding> {
     let (_, waiting) = waiting(context)?;
-    let answer = context.state.completed_shutdown(waiting.cluster, waiting.broker)?;
+    let answer = context.state.completed_shutdown(waiting.cluster(), waiting.broker)?;
     let id = waiting.broker;
     let timeout = timeout(context);
     let cause = say!(

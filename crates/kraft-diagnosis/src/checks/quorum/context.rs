@@ -1,7 +1,6 @@
 //! The input that the checks of this folder share.
 
-use kraft_protocol::util::Name;
-use kraft_state::facts::{Facts, QuorumContent, QuorumMessage, raft_node_id};
+use kraft_state::facts::{ClusterName, Facts, QuorumContent, QuorumMessage, raft_node_id};
 use kraft_state::{NodeState, Quorum, State};
 
 use crate::checks::context::Context;
@@ -14,8 +13,8 @@ pub(super) struct QuorumContext<'a> {
     pub(super) facts: &'a Facts<'a>,
     pub(super) state: &'a State,
     pub(super) raft: &'a QuorumMessage<'a>,
-    /// The cluster id under which the state of the quorum is stored.
-    pub(super) cluster_id: Name,
+    /// The name under which the state of the quorum is stored.
+    pub(super) cluster_name: ClusterName,
     /// The state of the quorum; `None` if nothing is known about it.
     pub(super) quorum: Option<&'a Quorum>,
 }
@@ -23,20 +22,20 @@ pub(super) struct QuorumContext<'a> {
 impl<'a> QuorumContext<'a> {
     /// Returns `None` if the message is not about a quorum.
     pub(super) fn of(context: &'a Context<'a>) -> Option<QuorumContext<'a>> {
-        let (raft, cluster_id) = context.facts.quorum_message?;
+        let (raft, cluster_name) = context.facts.quorum_message?;
         Some(QuorumContext {
             common: context,
             facts: context.facts,
             state: context.state,
             raft,
-            cluster_id,
-            quorum: context.state.cluster.quorums.get(cluster_id),
+            cluster_name,
+            quorum: context.state.cluster.quorums.get(cluster_name),
         })
     }
 
     /// The state of a node before the message.
     pub(super) fn node(&self, node: i32) -> Option<&'a NodeState> {
-        self.state.cluster.quorums.node(self.cluster_id, node)
+        self.state.cluster.quorums.node(self.cluster_name, node)
     }
 
     /// The request of a response.
@@ -51,7 +50,7 @@ pub(super) fn quorum_of(context: &Context) -> Component {
 }
 
 /// The cluster of an episode, and the state of its quorum.
-pub(super) fn quorum_state_of<'a>(episode: &Episode, state: &'a State) -> Option<(Name, &'a Quorum)> {
+pub(super) fn quorum_state_of<'a>(episode: &Episode, state: &'a State) -> Option<(ClusterName, &'a Quorum)> {
     let cluster = episode.failure.attributes.cluster?;
     Some((state.cluster_name(cluster), state.quorum_of(cluster)?))
 }

@@ -1,7 +1,7 @@
 //! Elections: votes, rejected candidates, and new leaders.
 
 use kraft_protocol::views::View;
-use kraft_state::facts::{Facts, LeaderAndEpoch, QuorumContent, Vote, quorum};
+use kraft_state::facts::{ClusterName, Facts, LeaderAndEpoch, QuorumContent, Vote, quorum};
 use kraft_state::raft::{follows_another_leader, named_leader, resigned_leader};
 use kraft_state::thresholds::STALE;
 use kraft_state::{Leader, LeaderUpdate, Quorum, Resignation};
@@ -288,11 +288,9 @@ fn leader_gave_up(context: &QuorumContext, quorum: &Quorum, out: &mut Recorder) 
     }
 }
 
-/// Reported once per epoch, and only if the cluster id is known. Otherwise, the leaders may belong to different clusters.
+/// Reported once per epoch, unless the messages have an empty cluster id. Then the leaders may belong to different clusters.
 fn two_leaders(context: &QuorumContext, new: Leader, known: Leader, out: &mut Recorder) {
-    let is_named = !context.state.names.bytes(context.cluster_id).is_empty();
-
-    if is_named {
+    if context.cluster_name != ClusterName::unknown(&context.state.names) {
         let one = known.node.min(new.node);
         let other = known.node.max(new.node);
         let cause = say!(

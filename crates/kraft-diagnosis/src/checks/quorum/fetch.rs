@@ -169,7 +169,7 @@ fn cut_in_own_epoch(context: &QuorumContext, node: i32, out: &mut Recorder) -> O
 /// Whether the controllers have written the registration of a broker at an offset that the broker's own log already
 /// had. A broker epoch is the offset of the registration record.
 fn has_registered_within_own_log(context: &QuorumContext, node: i32, log_end: i64) -> bool {
-    let broker = context.state.broker(context.cluster_id, node);
+    let broker = context.state.broker(context.cluster_name, node);
     let progress = context.node(node).and_then(|known| known.progress);
     let (Some(accepted), Some(progress)) = (broker.and_then(|broker| broker.accepted), progress) else {
         return false;
@@ -189,7 +189,7 @@ fn node_named_as_leader(context: &QuorumContext) -> Option<i32> {
         return None;
     }
     // The rule `duplicate_controller_id` has proven this at the request.
-    if fetches_from_itself(context.facts, context.cluster_id, node, context.state) {
+    if fetches_from_itself(context.facts, context.cluster_name, node, context.state) {
         return None;
     }
 

@@ -161,7 +161,7 @@ fn node_id_twice(context: &QuorumContext, replica: i32, node: &NodeState, out: &
 /// Reports a node that fetches the metadata log from a controller with the same `node.id`.
 fn controller_id_twice(context: &QuorumContext, node: i32, out: &mut Recorder) {
     let facts = context.facts;
-    let cluster = context.cluster_id;
+    let cluster = context.cluster_name;
     if fetches_from_itself(facts, cluster, node, context.state)
         && is_duplicate_node(facts, context.raft, cluster, node, context.state)
     {
@@ -177,7 +177,7 @@ fn controller_id_twice(context: &QuorumContext, node: i32, out: &mut Recorder) {
             other node. It needs its own node.id and new directories; keep its old ones, which may have records";
         let finding = DUPLICATE_CONTROLLER_ID
             .says(cause, remedy)
-            .once_per((context.cluster_id, node));
+            .once_per((context.cluster_name, node));
         out.report(finding);
     }
 }
@@ -201,7 +201,7 @@ fn stops_at_leader(context: &QuorumContext, out: &mut Recorder) {
         let finding =
             EXITS_ON_LEADER_DISCOVERY
                 .says(cause, CHECK_VOTER_IDS)
-                .once_per((context.cluster_id, node, leader));
+                .once_per((context.cluster_name, node, leader));
         out.report(finding);
     }
 }
@@ -235,7 +235,7 @@ fn snapshot_again(context: &QuorumContext, out: &mut Recorder) {
 
 /// The addresses of two processes that have registered, or tried to, as the same broker.
 fn registered(context: &QuorumContext, id: i32) -> Option<[Endpoint; 2]> {
-    let broker = context.state.broker(context.cluster_id, id)?;
+    let broker = context.state.broker(context.cluster_name, id)?;
     let accepted = broker.accepted?;
     let last = broker.last_attempt?;
     (accepted.incarnation != last.incarnation).then(|| twins::locate(accepted.origin, last.origin))?
@@ -307,7 +307,7 @@ fn removed_voter_goes_on(context: &QuorumContext, replica: i32, node: &NodeState
 /// Reported once, until one of the voters fetches again.
 fn majority_silent(context: &QuorumContext, out: &mut Recorder) {
     let state = context.state;
-    let silent = silent_voters(context.raft, context.cluster_id, context.facts.now, state);
+    let silent = silent_voters(context.raft, context.cluster_name, context.facts.now, state);
     let Some((silent, last)) = silent else { return };
     let nodes = Senders::Nodes(context.common.cluster());
     // The voters may have changed in a gap of the capture.

@@ -37,7 +37,7 @@ pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
     let Some(period) = context.quorum.and_then(Quorum::leaderless) else {
         return;
     };
-    let lost = lost_leader(context.facts, context.raft, context.cluster_id, context.state);
+    let lost = lost_leader(context.facts, context.raft, context.cluster_name, context.state);
     if lost.is_none() && !matches!(context.raft.content, QuorumContent::VoteRequest(_)) {
         return;
     }

@@ -150,7 +150,7 @@ fn different_cluster_ids(state: &State, out: &mut Finalizer) {
             say!(
                 "node {id} has {cluster}",
                 id = node_id(node.id),
-                cluster = state.cluster_name(node.cluster)
+                cluster = state.cluster_id(node.cluster).map_or("none".into(), Argument::Name)
             )
         };
         let claims: Vec<_> = rejected.keys().map(claim).collect();

@@ -24,23 +24,42 @@ pub struct Coverage {
     pub frontend: Frontend,
     /// How that program reassembles messages.
     pub reassembly: Reassembly,
-    /// The number of messages of which the analysis lacks a part because of a limit, and the frame of the first one.
-    pub oversized_messages: Option<(u64, u32)>,
-    /// The number of BrokerRegistration requests with more entries than are checked, and the frame of the first one.
-    pub oversized_registrations: Option<(u64, u32)>,
+    /// The messages of which the analysis lacks a part because of a limit.
+    pub oversized_messages: Option<Sightings>,
+    /// The BrokerRegistration requests with more entries than are checked.
+    pub oversized_registrations: Option<Sightings>,
 
     /// The number of messages that were read with an older layout, for each API key and version. Few such versions can fit.
     pub older_layouts: BTreeMap<ApiVersion, u64>,
-    /// The number of changes that may be reverts, but whose names and values are hidden, and the frame of the first one.
-    pub repeated_hidden_changes: Option<(u64, u32)>,
+    /// The changes that may be reverts, but whose names and values are hidden.
+    pub repeated_hidden_changes: Option<Sightings>,
 
-    /// The number of segments that were captured after their acknowledgment, and the frame of the first one.
-    pub late_segments: Option<(u64, u32)>,
+    /// The segments that were captured after their acknowledgment.
+    pub late_segments: Option<Sightings>,
 
     /// The number of connections that were evicted while they were in use, or while a request was in flight.
     pub evicted_connections: u64,
     /// The number of requests that were evicted before their response could arrive.
     pub evicted_requests: u64,
+}
+
+/// How often something was seen, and where first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Sightings {
+    /// The number of times, which is at least 1.
+    pub count: u64,
+    /// The frame of the first one.
+    pub first_frame: u32,
+}
+
+/// Counts one more of the things that a counter may not have seen yet.
+pub fn count_sighting(counter: &mut Option<Sightings>, frame: u32) {
+    counter
+        .get_or_insert(Sightings {
+            count: 0,
+            first_frame: frame,
+        })
+        .count += 1;
 }
 
 /// How the user operates the program. Advice names either options or menus.
@@ -198,12 +217,6 @@ pub struct ReadProgress {
 impl Coverage {
     /// Counts a segment that was captured after its acknowledgment.
     pub fn count_late_segment(&mut self, frame: u32) {
-        count_with_example(&mut self.late_segments, frame);
+        count_sighting(&mut self.late_segments, frame);
     }
-}
-
-/// Increments a counter that also remembers the first thing that it counted.
-pub fn count_with_example<T>(counter: &mut Option<(u64, T)>, example: T) {
-    let (count, _) = counter.get_or_insert((0, example));
-    *count += 1;
 }

@@ -6,8 +6,9 @@ use std::hash::BuildHasher;
 use foldhash::fast::FixedState;
 use kraft_protocol::util::BoundedMap;
 
-use super::coverage::count_with_example;
+use super::coverage::count_sighting;
 use crate::facts::{PartitionEntry, PartitionKey};
+use crate::model::capture::coverage::Sightings;
 
 /// The maximum number of batches that can still be accepted. Older ones count as never accepted.
 const MAX_WAITING: usize = 100_000;
@@ -35,8 +36,8 @@ impl UnverifiedBatch {
 pub struct UnverifiedBatches {
     /// The frame in which each batch was first sent, by its hash.
     waiting: BoundedMap<u64, u32, MAX_WAITING>,
-    /// The number of batches that were evicted from `waiting`, and the frame of the first one.
-    evicted: Option<(u64, u32)>,
+    /// The batches that were evicted from `waiting`.
+    evicted: Option<Sightings>,
 }
 
 impl UnverifiedBatches {
@@ -45,7 +46,7 @@ impl UnverifiedBatches {
         if self.waiting.get(&batch.hash).is_none()
             && let Some((_, evicted_frame)) = self.waiting.insert(batch.hash, frame)
         {
-            count_with_example(&mut self.evicted, evicted_frame);
+            count_sighting(&mut self.evicted, evicted_frame);
         }
     }
 
@@ -55,10 +56,10 @@ impl UnverifiedBatches {
     }
 
     /// The number of batches, and the frame of the first one; `None` if there are none.
-    pub fn count_and_frame(&self) -> Option<(u64, u32)> {
+    pub fn sightings(&self) -> Option<Sightings> {
         let mut counter = self.evicted;
         for &frame in self.waiting.values() {
-            count_with_example(&mut counter, frame);
+            count_sighting(&mut counter, frame);
         }
         counter
     }

@@ -14,7 +14,7 @@ pub(crate) mod quorum;
 pub(crate) mod quorum_node;
 pub(crate) mod quorums;
 
-use kraft_protocol::util::{BoundedMap, Endpoint, Name, Overflow, PduId, TimeDelta};
+use kraft_protocol::util::{BoundedMap, Endpoint, Overflow, PduId, TimeDelta};
 use smallvec::SmallVec;
 
 use self::activity::Activities;
@@ -27,6 +27,7 @@ use self::process::{Brokers, MAX_BROKERS};
 use self::quorum_node::QuorumNodes;
 use self::quorums::Quorums;
 use super::ids::{ClusterKey, NodeId};
+use crate::facts::ClusterName;
 
 /// The maximum number of log directories that are stored per cluster.
 const MAX_DIRECTORIES: usize = 100_000;
@@ -36,7 +37,7 @@ const MAX_CONTROLLERS: usize = 16;
 /// Kafka's default of `broker.session.timeout.ms`.
 pub const DEFAULT_SESSION_TIMEOUT: TimeDelta = TimeDelta::from_secs(9);
 
-/// The state of all clusters in the capture. In the keys, a [`Name`] is a cluster id or its placeholder.
+/// The state of all clusters in the capture.
 #[derive(Debug, Default)]
 pub struct ClusterState {
     /// The `broker.session.timeout.ms` that the user has configured, if any. The capture may show another one.
@@ -56,13 +57,13 @@ pub struct ClusterState {
     /// The quorum of each cluster.
     pub quorums: Quorums,
     /// For each cluster, the log directories that its brokers have registered, and the last broker with a rack.
-    pub registrations: BoundedMap<Name, Cluster, MAX_CLUSTERS>,
+    pub registrations: BoundedMap<ClusterName, Cluster, MAX_CLUSTERS>,
     /// For each cluster, the controllers that respond to registrations and heartbeats.
-    pub controllers: BoundedMap<Name, Controllers, MAX_CLUSTERS>,
+    pub controllers: BoundedMap<ClusterName, Controllers, MAX_CLUSTERS>,
     /// For each cluster, the bounds that the capture puts on the session timeout.
     pub(crate) timeouts: BoundedMap<ClusterKey, SessionTimeoutBounds, MAX_CLUSTERS>,
     /// The metadata log of each cluster.
-    pub(crate) logs: BoundedMap<Name, MetadataLog, MAX_CLUSTERS>,
+    pub(crate) logs: BoundedMap<ClusterName, MetadataLog, MAX_CLUSTERS>,
 }
 
 impl ClusterState {

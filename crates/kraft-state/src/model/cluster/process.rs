@@ -389,10 +389,11 @@ impl Brokers {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::facts::ClusterName;
     use crate::model::ids::ClusterKey;
 
     const CLUSTER: Option<Name> = Some(Name::cluster(7));
-    const BROKER: NodeId = ClusterKey(Name::cluster(7)).node(1);
+    const BROKER: NodeId = ClusterKey(ClusterName::of_id(Name::cluster(7))).node(1);
     const ONE: [u8; 16] = [1; 16];
     const TWO: [u8; 16] = [2; 16];
 
@@ -444,7 +445,7 @@ mod tests {
         );
         assert_eq!(processes.of_broker(BROKER, PduId(4)), Some(two));
         assert_eq!(
-            processes.of_broker(ClusterKey(Name::cluster(8)).node(1), PduId(9)),
+            processes.of_broker(ClusterKey(ClusterName::of_id(Name::cluster(8))).node(1), PduId(9)),
             None,
             "that is another cluster"
         );

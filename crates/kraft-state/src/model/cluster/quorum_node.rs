@@ -7,17 +7,18 @@
 //! - The process opens a connection while another one is fetching the log. Each process uses one correlation id counter
 //!   for all its connections, so the ids show which process has sent a request.
 
-use kraft_protocol::util::{BoundedMap, Cache, Name, Overflow};
+use kraft_protocol::util::{BoundedMap, Cache, Overflow};
 
 use super::log_fetch::LogFetch;
 use super::quorums::{MAX_NODES, QuorumRole};
+use crate::facts::ClusterName;
 use crate::model::ids::QuorumNodeId;
 
 /// A process that takes part in the quorum of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct QuorumNode {
     /// The cluster id, or a placeholder as long as that is unknown.
-    pub cluster: Name,
+    pub cluster: ClusterName,
     /// The `node.id`.
     pub node: i32,
     /// Whether this is the second process with this `node.id`.
@@ -26,7 +27,7 @@ pub struct QuorumNode {
 
 impl QuorumNode {
     /// The first, and usually only, process with this `node.id`.
-    pub(crate) const fn original(cluster: Name, node: i32) -> QuorumNode {
+    pub(crate) const fn original(cluster: ClusterName, node: i32) -> QuorumNode {
         QuorumNode {
             cluster,
             node,
@@ -35,7 +36,7 @@ impl QuorumNode {
     }
 
     /// The second process with this `node.id`.
-    pub(crate) const fn duplicate(cluster: Name, node: i32) -> QuorumNode {
+    pub(crate) const fn duplicate(cluster: ClusterName, node: i32) -> QuorumNode {
         QuorumNode {
             cluster,
             node,
@@ -107,12 +108,12 @@ impl QuorumNodes {
     }
 
     /// The id of the original process with this `node.id`, or `None` if there is none.
-    pub fn find(&self, cluster: Name, node: i32) -> Option<QuorumNodeId> {
+    pub fn find(&self, cluster: ClusterName, node: i32) -> Option<QuorumNodeId> {
         self.ids.get(&QuorumNode::original(cluster, node)).copied()
     }
 
     /// Moves the nodes under `placeholder` to the id that their cluster has got.
-    pub(crate) fn rename_cluster(&mut self, placeholder: Name, id: Name) {
+    pub(crate) fn rename_cluster(&mut self, placeholder: ClusterName, id: ClusterName) {
         let renamed = |node: QuorumNode| QuorumNode {
             cluster: if node.cluster == placeholder { id } else { node.cluster },
             ..node
@@ -161,13 +162,15 @@ impl QuorumNodes {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::util::Name;
+
     use super::*;
 
     #[test]
     fn a_node_keeps_its_id_when_the_cluster_id_becomes_known() {
         let mut nodes = QuorumNodes::default();
-        let placeholder = Name::cluster(0);
-        let cluster = Name::cluster(7);
+        let placeholder = ClusterName::of_id(Name::cluster(0));
+        let cluster = ClusterName::of_id(Name::cluster(7));
         let ids = [1, 2].map(|node| nodes.get_or_insert(QuorumNode::original(placeholder, node)));
 
         nodes.rename_cluster(placeholder, cluster);
@@ -182,7 +185,7 @@ mod tests {
     #[test]
     fn the_oldest_nodes_are_evicted() {
         let mut nodes = QuorumNodes::default();
-        let cluster = Name::cluster(0);
+        let cluster = ClusterName::of_id(Name::cluster(0));
         for node in 0..MAX_NODES as i32 + 5 {
             nodes.get_or_insert(QuorumNode::original(cluster, node));
         }

@@ -2,12 +2,12 @@
 //!
 //! The size of this state depends on the number of nodes, up to a limit, and not on the number of messages.
 
-use kraft_protocol::util::{BoundedMap, Name, Overflow, PduId, PduRef, Timestamp};
+use kraft_protocol::util::{BoundedMap, Overflow, PduId, PduRef, Timestamp};
 
 use super::log_fetch::LogFetch;
 use super::node_state::NodeState;
 use super::quorum::{Leader, LeaderUpdate, Quorum};
-use crate::facts::Vote;
+use crate::facts::{ClusterName, Vote};
 use crate::model::timeline::changes::{Change, ElectionRound};
 
 /// The maximum number of clusters.
@@ -67,8 +67,8 @@ pub struct Resignation {
 /// All quorums and their nodes.
 #[derive(Debug, Default)]
 pub struct Quorums {
-    quorums: BoundedMap<Name, Quorum, MAX_QUORUMS>,
-    pub(crate) nodes: BoundedMap<(Name, i32), NodeState, MAX_NODES>,
+    quorums: BoundedMap<ClusterName, Quorum, MAX_QUORUMS>,
+    pub(crate) nodes: BoundedMap<(ClusterName, i32), NodeState, MAX_NODES>,
 }
 
 impl Quorums {
@@ -78,27 +78,27 @@ impl Quorums {
     }
 
     /// The quorum of a cluster, or `None` if no quorum message of that cluster was captured.
-    pub fn get(&self, cluster: Name) -> Option<&Quorum> {
+    pub fn get(&self, cluster: ClusterName) -> Option<&Quorum> {
         self.quorums.get(&cluster)
     }
 
     /// The quorum of a cluster, for updating. An empty one is added if there is none.
-    pub fn get_or_insert(&mut self, cluster: Name) -> &mut Quorum {
+    pub fn get_or_insert(&mut self, cluster: ClusterName) -> &mut Quorum {
         self.quorums.entry(cluster)
     }
 
     /// The state of a node, or `None` if no message has named it.
-    pub fn node(&self, cluster: Name, node: i32) -> Option<&NodeState> {
+    pub fn node(&self, cluster: ClusterName, node: i32) -> Option<&NodeState> {
         self.nodes.get(&(cluster, node))
     }
 
     /// The state of a node, for updating. A new node is added with `at` as its last message.
-    pub(crate) fn node_mut(&mut self, cluster: Name, node: i32, at: PduRef) -> &mut NodeState {
+    pub(crate) fn node_mut(&mut self, cluster: ClusterName, node: i32, at: PduRef) -> &mut NodeState {
         self.nodes.get_or_insert_with((cluster, node), || NodeState::new(at))
     }
 
     /// Records that a node has sent the message `at`, and returns the node.
-    pub(crate) fn record_message(&mut self, cluster: Name, node: i32, at: PduRef) -> &mut NodeState {
+    pub(crate) fn record_message(&mut self, cluster: ClusterName, node: i32, at: PduRef) -> &mut NodeState {
         let sender = self.node_mut(cluster, node, at);
         sender.last_pdu = at.pdu;
         sender.last_seen_at = at.time;
@@ -120,18 +120,18 @@ impl Quorums {
     }
 
     /// All nodes with their clusters and ids.
-    pub fn nodes(&self) -> impl Iterator<Item = ((Name, i32), &NodeState)> {
+    pub fn nodes(&self) -> impl Iterator<Item = ((ClusterName, i32), &NodeState)> {
         self.nodes.iter()
     }
 
     /// All quorums with their clusters, in no particular order.
-    pub fn clusters(&self) -> impl Iterator<Item = (Name, &Quorum)> {
+    pub fn clusters(&self) -> impl Iterator<Item = (ClusterName, &Quorum)> {
         self.quorums.iter()
     }
 
     /// Moves everything that is stored under `placeholder` to the id that its cluster has got. Returns whether there was
     /// anything.
-    pub(crate) fn rename_cluster(&mut self, placeholder: Name, id: Name) -> bool {
+    pub(crate) fn rename_cluster(&mut self, placeholder: ClusterName, id: ClusterName) -> bool {
         let Some(quorum) = self.quorums.remove(&placeholder) else {
             return false;
         };
@@ -142,7 +142,7 @@ impl Quorums {
     }
 
     /// Whether a voter of a known quorum may still be starting: one has not been seen yet, or the voters are unknown.
-    pub fn awaits_voter(&self, cluster: Name) -> bool {
+    pub fn awaits_voter(&self, cluster: ClusterName) -> bool {
         self.get(cluster).is_some_and(|quorum| {
             let (voters, _) = quorum.voters();
             voters.is_empty() || voters.iter().any(|voter| self.node(cluster, *voter).is_none())
@@ -153,7 +153,7 @@ impl Quorums {
     ///
     /// The state of the quorum decides who leads, not that of the node: after an election or without a majority, a
     /// former leader may never announce that it has resigned.
-    pub fn role(&self, cluster: Name, node: i32) -> QuorumRole {
+    pub fn role(&self, cluster: ClusterName, node: i32) -> QuorumRole {
         let Some(quorum) = self.get(cluster) else {
             return QuorumRole::Replica;
         };
@@ -180,7 +180,7 @@ impl Quorums {
     }
 
     /// Records the leader that the message `at` names. Returns the change, or `None` if the leader is not new.
-    pub(crate) fn record_leader(&mut self, cluster: Name, leader: Leader, at: PduRef) -> Option<Change> {
+    pub(crate) fn record_leader(&mut self, cluster: ClusterName, leader: Leader, at: PduRef) -> Option<Change> {
         let quorum = self.get_or_insert(cluster);
         let previous = quorum.leader().map(|previous| previous.node);
         let is_new = previous.is_some()
@@ -205,7 +205,12 @@ impl Quorums {
     }
 
     /// Records that a leader has resigned. Returns the change, or `None` if the last known leader is another one.
-    pub(crate) fn record_resignation(&mut self, cluster: Name, resignation: Resignation, at: PduRef) -> Option<Change> {
+    pub(crate) fn record_resignation(
+        &mut self,
+        cluster: ClusterName,
+        resignation: Resignation,
+        at: PduRef,
+    ) -> Option<Change> {
         let Resignation { node, epoch, .. } = resignation;
         let former_leader = self.record_message(cluster, node, at);
         former_leader.record_resignation(epoch, resignation.is_announced);
@@ -222,7 +227,7 @@ impl Quorums {
     }
 
     /// Records a Vote request, and returns the change.
-    pub(crate) fn record_vote_request(&mut self, cluster: Name, vote: Vote, request: PduRef) -> Change {
+    pub(crate) fn record_vote_request(&mut self, cluster: ClusterName, vote: Vote, request: PduRef) -> Change {
         let candidate = self.record_message(cluster, vote.candidate, request);
         candidate.record_vote_request(vote, request.pdu);
 
@@ -238,7 +243,7 @@ impl Quorums {
     }
 
     /// Records a granted vote, if its candidate is known.
-    pub(crate) fn record_vote_granted(&mut self, cluster: Name, vote: Vote) {
+    pub(crate) fn record_vote_granted(&mut self, cluster: ClusterName, vote: Vote) {
         if let Some(candidate) = self.nodes.get_mut(&(cluster, vote.candidate)) {
             candidate.record_vote_granted(vote);
         }
@@ -247,7 +252,7 @@ impl Quorums {
     /// Records a rejected vote. `follows_other_leader` is true if the voter names a leader other than the candidate.
     pub(crate) fn record_vote_rejected(
         &mut self,
-        cluster: Name,
+        cluster: ClusterName,
         vote: Vote,
         request: PduId,
         time: Timestamp,
@@ -261,7 +266,7 @@ impl Quorums {
     /// Records a Fetch request. Returns a change only for the first one of a node.
     pub(crate) fn record_fetch_request(
         &mut self,
-        cluster: Name,
+        cluster: ClusterName,
         node: i32,
         offset: i64,
         epoch: i32,
@@ -282,14 +287,14 @@ impl Quorums {
     }
 
     /// Records the connection and correlation id of a Fetch request, if the node is known.
-    pub(crate) fn record_fetch_connection(&mut self, cluster: Name, node: i32, fetch: LogFetch) {
+    pub(crate) fn record_fetch_connection(&mut self, cluster: ClusterName, node: i32, fetch: LogFetch) {
         if let Some(replica) = self.nodes.get_mut(&(cluster, node)) {
             replica.fetches.record(fetch);
         }
     }
 
     /// Records a successful Fetch response to a node.
-    pub(crate) fn record_fetch_response(&mut self, cluster: Name, node: i32) {
+    pub(crate) fn record_fetch_response(&mut self, cluster: ClusterName, node: i32) {
         let Some(replica) = self.nodes.get_mut(&(cluster, node)) else {
             return;
         };
@@ -304,9 +309,11 @@ impl Quorums {
 mod tests {
     use kraft_protocol::util::TimeDelta;
 
+    use kraft_protocol::util::Name;
+
     use super::*;
 
-    const CLUSTER: Name = Name::cluster(7);
+    const CLUSTER: ClusterName = ClusterName::of_id(Name::cluster(7));
 
     fn at(pdu: u32, time: i64) -> PduRef {
         PduRef {
@@ -430,13 +437,16 @@ mod tests {
     #[test]
     fn a_cluster_that_gets_its_id_keeps_its_facts() {
         let mut quorums = Quorums::default();
-        let placeholder = Name::cluster(3);
+        let placeholder = ClusterName::of_id(Name::cluster(3));
         quorums.get_or_insert(placeholder).record_leader(leader(3, 1));
         quorums.record_message(placeholder, 1, at(0, 0));
         assert!(quorums.rename_cluster(placeholder, CLUSTER));
         assert_eq!(quorums.get(CLUSTER).and_then(Quorum::leader), Some(leader(3, 1)));
         assert!(quorums.node(CLUSTER, 1).is_some());
-        assert!(!quorums.rename_cluster(placeholder, Name::cluster(4)), "it has its id");
+        assert!(
+            !quorums.rename_cluster(placeholder, ClusterName::of_id(Name::cluster(4))),
+            "it has its id"
+        );
     }
 
     #[test]
@@ -447,7 +457,7 @@ mod tests {
         }
         assert_eq!([1, 2].map(|node| quorums.node(CLUSTER, node).is_some()), [false, true]);
         for cluster in 0..MAX_QUORUMS + 2 {
-            quorums.get_or_insert(Name::cluster(cluster));
+            quorums.get_or_insert(ClusterName::of_id(Name::cluster(cluster)));
         }
         assert_eq!((quorums.clusters().count(), quorums.evicted().count), (MAX_QUORUMS, 4));
     }

@@ -2,7 +2,7 @@
 
 use kraft_protocol::util::{Name, PduId, TimeDelta, Timestamp};
 
-use crate::facts::{ApiVersions, Release};
+use crate::facts::{ApiVersions, ClusterName, Release};
 
 /// The side that has to send the next message of a SASL authentication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub enum SaslTurn {
 #[derive(Clone, Debug, Default)]
 pub struct Session {
     /// The cluster id that the client claims: in its last registration, or else in the first request that had one.
-    pub(crate) cluster: Option<Name>,
+    pub(crate) cluster: Option<ClusterName>,
     /// The `node.id` of the server.
     pub(crate) node: Option<i32>,
     /// The `node.id` of the client, if it fetches the metadata log.

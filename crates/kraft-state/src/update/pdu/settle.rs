@@ -8,7 +8,7 @@ use kraft_protocol::schema::messages::API_VERSIONS_REQUEST;
 use kraft_protocol::util::Direction;
 
 use super::{DecodedPdu, Dissection, Pdu};
-use crate::model::capture::coverage::{UnreadExample, UnreadReason, count_with_example};
+use crate::model::capture::coverage::{UnreadExample, UnreadReason, count_sighting};
 use crate::model::connection::Connection;
 use crate::state::State;
 use crate::thresholds::MAX_NORMAL_WAIT;
@@ -18,7 +18,7 @@ impl DecodedPdu<'_> {
     /// are missing.
     pub fn record_coverage(&self, is_doubtful: bool, has_unchecked_records: bool, state: &mut State) {
         if has_unchecked_records || self.exceeds_limits() {
-            count_with_example(&mut state.capture.coverage.oversized_messages, self.pdu.frame.frame);
+            count_sighting(&mut state.capture.coverage.oversized_messages, self.pdu.frame.frame);
         }
         self.record_older_layouts(state);
         settle(self, is_doubtful, state);
