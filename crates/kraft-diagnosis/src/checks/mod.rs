@@ -173,6 +173,16 @@ pub fn at_end(engine: &Engine, state: &State) -> Engine {
     out.finish()
 }
 
+/// Each subject adds its own episodes and revises them, and then `revise` relates the subjects to each other. Adding, dropping
+/// and weighing are no separate phases, because they depend on each other in both directions:
+///
+/// - `delivery::transactions` and `latency::backlog` drop earlier episodes before they add those of the end, which must stay.
+///   `delivery::position` drops the episodes that a new one makes redundant.
+/// - `endpoint::relevance` weighs failed connections. Only those that are still serious let `endpoint::addresses` drop an
+///   episode, and keep `endpoint::unidentified` from adding one.
+/// - `request::errors` drops resolved damage only after the other subjects have used its causes.
+/// - `revise::victims` blames the faults that are not excused so far, and `revise::planned` then excuses more.
+/// - `request::lost` adds its episodes last, because nothing excuses lost records.
 fn check_end(state: &State, out: &mut Finalizer) {
     let successes = ClientSuccesses::new(state, out.engine());
     let balance = state.balance();

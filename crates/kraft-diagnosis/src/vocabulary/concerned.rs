@@ -57,3 +57,23 @@ impl Concerned {
         self.targets.first().copied()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use kraft_protocol::util::NameTable;
+
+    use super::*;
+    use crate::{node_id, say};
+
+    #[test]
+    fn the_types_of_the_values_decide_and_not_their_placeholders() {
+        let group = NameTable::default().intern(NameKind::Group, b"billing");
+        let part = say!("{topic} on {server}", topic = group, server = node_id(1));
+        let voters = Argument::nodes([2, 3].into_iter());
+        let concerned = Concerned::by(&say!("{part} in epoch {node} of {voters}", part, node = 4_i64, voters));
+        assert_eq!(concerned.nodes[..], [1]);
+        assert_eq!(concerned.listed_nodes[..], [2, 3]);
+        assert_eq!(concerned.groups[..], [group]);
+        assert!(concerned.servers.is_empty() && concerned.targets.is_empty());
+    }
+}
