@@ -403,6 +403,11 @@ mod tests {
     }
 
     #[test]
+    fn a_failure_does_not_end_before_its_start_if_the_clock_steps_back() {
+        assert_eq!(attempt(3).since(at(10)).period().length(), TimeDelta::ZERO);
+    }
+
+    #[test]
     fn damage_is_not_forgotten() {
         let loss = attempt(0).lasting(Persistence::Damage);
         assert_eq!(status_after(&[(vec![loss], Some(1))], true, 600), Some(Status::Problem));
