@@ -1,5 +1,6 @@
 //! Parts of sentences that several subjects use.
 
+use kraft_protocol::schema::METADATA_VERSION;
 use kraft_protocol::schema::values::{ACL_OPERATIONS, CONFIG_RESOURCES, PERMISSION_TYPES, RESOURCE_TYPES, enum_name};
 use kraft_protocol::util::{Name, NameKind};
 use kraft_state::facts::{
@@ -201,3 +202,12 @@ pub(super) const SEE_BREAKDOWN: &str = "The latency breakdown (--table latency) 
 
 /// The remedy if the time is spent in a broker.
 pub(super) const SEE_BROKER: &str = "Check that broker's log and request metrics";
+
+/// A level of a feature. That of `metadata.version` comes with its release.
+pub(super) fn feature_level(feature: &[u8], level: impl Into<i64>) -> Argument {
+    if feature == METADATA_VERSION {
+        Argument::Level(level.into())
+    } else {
+        Argument::Number(level.into())
+    }
+}

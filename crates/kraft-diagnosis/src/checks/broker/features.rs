@@ -9,7 +9,8 @@ use smallvec::SmallVec;
 
 use super::duplicates::for_duplicates;
 use crate::checks::context::Context;
-use crate::{Argument, Recorder, Sentence, rules, say};
+use crate::checks::words::feature_level;
+use crate::{Recorder, Sentence, rules, say};
 
 rules! {
     /// Fires when a BrokerRegistration request lists a feature whose minimum supported version is greater than its
@@ -118,11 +119,7 @@ pub(super) fn unsupported_levels(registration: &Registration, context: &Context)
             continue;
         }
         let remedy = if level < min { TOO_NEW } else { TOO_OLD };
-        let level = if is_metadata_version {
-            Argument::Level(level)
-        } else {
-            Argument::Number(level)
-        };
+        let level = feature_level(&context.state.names.bytes(feature), level);
         let cause = say!(
             "The broker supports {feature} {min}-{max}, but the finalized level is {level}",
             feature,

@@ -4,6 +4,7 @@ use kraft_state::facts::{LogEntry, LogRecord};
 use kraft_state::thresholds::LATE_RESPONSE;
 
 use crate::checks::context::Context;
+use crate::checks::words;
 use crate::{Component, Recorder, node_id, rules, say};
 
 rules! {
@@ -95,6 +96,7 @@ fn unregistered(context: &Context, out: &mut Recorder) {
 fn finalized(context: &Context, out: &mut Recorder) {
     for entry in news(context) {
         if let LogRecord::FeatureLevel { feature, level } = entry.record {
+            let level = words::feature_level(&context.state.names.bytes(feature), level);
             let cause = say!("{feature} was finalized at level {level}", feature, level);
             out.report(LEVEL_FINALIZED.says(cause, ""));
         }

@@ -17,7 +17,7 @@ use smallvec::SmallVec;
 
 use super::subjects::{AnsweredSubjects, RequestScope};
 use super::unexplained::{self, error_failure};
-use super::{access, coordinator, irreversible, misdirected, records, sasl, topics, versions};
+use super::{access, coordinator, features, irreversible, misdirected, records, sasl, topics, versions};
 use crate::checks::context::{Context, is_node};
 use crate::checks::giving_up::ClientSuccesses;
 use crate::{
@@ -202,6 +202,7 @@ fn cause(context: &Context, error: &ResponseError, reaction: ClientReaction, ope
         return versions::rejected(context, error).or_else(|| unexplained::describe(context, error, reaction, open));
     }
     versions::rejected(context, error)
+        .or_else(|| features::too_low(context, error))
         .or_else(|| sasl::rejected(context, error))
         .or_else(|| access::denied(context, error))
         .or_else(|| topics::unusable(context, error))

@@ -3,6 +3,7 @@
 pub(crate) mod access;
 mod coordinator;
 pub(super) mod errors;
+mod features;
 mod irreversible;
 pub(super) mod lost;
 mod misdirected;
@@ -27,6 +28,7 @@ pub(super) static RULES: &[&[&Rule]] = &[
     access::RULES,
     coordinator::RULES,
     errors::RULES,
+    features::RULES,
     irreversible::RULES,
     misdirected::RULES,
     quota::RULES,

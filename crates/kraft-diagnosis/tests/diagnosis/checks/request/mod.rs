@@ -3,6 +3,7 @@
 mod access;
 mod coordinator;
 mod errors;
+mod features;
 mod irreversible;
 mod lost;
 mod misdirected;
@@ -20,6 +21,7 @@ use super::pair::Pair;
 pub(super) const PAIRS: &[&[Pair]] = &[
     access::PAIRS,
     coordinator::PAIRS,
+    features::PAIRS,
     irreversible::PAIRS,
     misdirected::PAIRS,
     quota::PAIRS,
@@ -39,6 +41,7 @@ pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("api_versions_unsupported", "captures/protocol/ok-resp-apiversions-refusal-not-v0.pcap"),
     Example::capture("client_blocks_upgrade", "captures/versions/old-clients-3.9.pcap"),
     Example::capture("expected_error", "captures/faults/clients-rejected-changes.pcap"),
+    Example::capture("feature_too_low", "captures/faults/group-version-too-low.pcap.zst"),
     Example::capture("irreversible_error", "captures/faults/clients-deleted-offset.pcap"),
     Example::capture("lock_expired", "captures/faults/clients-late-acknowledgement.pcap"),
     Example::capture("no_partition_leader", "captures/faults/clients-broker-hangs.pcap"),
