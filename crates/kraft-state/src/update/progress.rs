@@ -150,10 +150,12 @@ fn record_truncation(facts: &Facts, last: LastFetch, fetched: &FetchedPartition,
     }
     let former = state.connection(last.connection).server().unwrap_or(Endpoint::UNKNOWN);
     let is_one_log = former == facts.server || facts.version >= WITH_TOPIC_IDS;
+    // Producers may have filled the log again since it was cut.
+    let refilled_from = state.ledger.log_start_after(fetched.target, last.response.frame);
     let truncation = Truncation {
         client: facts.client,
         from: last.next_offset,
-        to: fetched.end_offset,
+        to: refilled_from.map_or(fetched.end_offset, |start| start.min(fetched.end_offset)),
         reached_in: last.response,
         server: former,
         is_of_appends: false,

@@ -29,6 +29,15 @@ rules! {
 const CHECK_DURABILITY: &str = "Unless the topic was deleted and created again, check that \
     unclean.leader.election.enable is false, and check min.insync.replicas and acks";
 
+/// A broker that lacks the directory of a partition creates it again, empty.
+const CHECK_VOLUMES: &str = "Unless the topic was deleted and created again, check that its brokers run with all their volumes \
+    and all entries of log.dirs, and that unclean.leader.election.enable is false";
+
+/// The remedy for a log that has gone back to this offset.
+const fn remedy_for(offset: i64) -> &'static str {
+    if offset == 0 { CHECK_VOLUMES } else { CHECK_DURABILITY }
+}
+
 /// Records the followers that are told to drop the end of their log (KIP-595). That is normal after a clean change
 /// of the leader, where it only affects records that were never committed.
 pub(in crate::checks) fn on_message(response: &Context, out: &mut Recorder) {
@@ -111,7 +120,7 @@ fn record_loss(target: TopicPartition, truncation: &Truncation, records: [u64; 2
             loss = describe_loss(target, truncation.from, truncation.to),
             records = count_lost(records)
         );
-        failure = failure.saying(text, CHECK_DURABILITY);
+        failure = failure.saying(text, remedy_for(truncation.to));
     }
     if let Some(election) = election {
         failure = failure.since(election.at);
@@ -163,7 +172,7 @@ fn describe_reuse(
     let remedy = if truncation.acks_1_client.is_some() {
         "Unless the topic was deleted and created again, use acks=all. With acks=1, even a clean leader change can lose the latest records"
     } else {
-        CHECK_DURABILITY
+        remedy_for(truncation.to)
     };
     (text, remedy)
 }
@@ -194,7 +203,7 @@ fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
     );
     Failure::new(&LOG_TRUNCATED, at)
         .shown_by(at, reason)
-        .saying(describe_loss(target, from, to), CHECK_DURABILITY)
+        .saying(describe_loss(target, from, to), remedy_for(to))
         .lasting(Persistence::Damage)
 }
 

@@ -128,14 +128,20 @@ impl Ledger {
         Some(self.partitions.get(&target)?.log.as_ref()?.id)
     }
 
-    /// Gives a partition a new log, whose `first` append is about to be added.
-    pub(crate) fn begin_log(&mut self, target: TopicPartition, first: AcknowledgedAppend) {
+    /// Gives a partition a new log, whose `first` append is about to be added at `offset`.
+    pub(crate) fn begin_log(&mut self, target: TopicPartition, first: AcknowledgedAppend, offset: i64) {
         self.last_log = self.last_log.wrapping_add(1);
-        let log = KnownLog::new(self.last_log, first);
+        let log = KnownLog::new(self.last_log, first, offset);
         if self.partitions.entry(target).log.replace(log).is_some() {
             self.doubts.remove(&target);
             self.in_flight.truncate(target, 0);
         }
+    }
+
+    /// The offset at which the log of a partition has taken its first known records, if that was after this frame.
+    pub(crate) fn log_start_after(&self, target: TopicPartition, frame: u32) -> Option<i64> {
+        let (offset, since) = self.partitions.get(&target)?.log.as_ref()?.start;
+        (since > frame).then_some(offset)
     }
 
     /// Takes records out of the count of a partition, because they have turned out to be counted already.

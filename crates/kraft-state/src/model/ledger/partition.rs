@@ -72,6 +72,8 @@ pub(crate) struct KnownLog {
     pub(crate) id: u32,
     /// The offsets of the records that were sent in the capture.
     pub(crate) offsets: OffsetRanges,
+    /// The offset of the first append, and the frame of its acknowledgment.
+    pub(crate) start: (i64, u32),
     /// The append at the end of those offsets. Its server is the leader.
     pub(crate) last: AcknowledgedAppend,
     pub(crate) takeover: Option<Box<Takeover>>,
@@ -83,9 +85,10 @@ pub(crate) struct KnownLog {
 
 impl KnownLog {
     /// A log whose first offsets are about to be added.
-    pub(crate) fn new(id: u32, first: AcknowledgedAppend) -> KnownLog {
+    pub(crate) fn new(id: u32, first: AcknowledgedAppend, offset: i64) -> KnownLog {
         KnownLog {
             id,
+            start: (offset, first.response.frame),
             offsets: OffsetRanges::default(),
             last: first,
             takeover: None,

@@ -54,7 +54,7 @@ pub(super) fn on_acknowledged(mut acknowledged: Acknowledged, state: &mut State)
         Placement::Repeated(held) => return on_repeated(acknowledged, &held, state),
         Placement::Stale => return on_stale(acknowledged, state),
         Placement::Free => join_originals(&mut acknowledged.batch, state),
-        Placement::NewLog => state.ledger.begin_log(target, acknowledged.append()),
+        Placement::NewLog => state.ledger.begin_log(target, acknowledged.append(), base_offset),
         Placement::Truncating => _ = truncate(&acknowledged, state),
     }
     if acknowledged.may_be_retried {

@@ -36,6 +36,24 @@ fn a_partition_that_ends_before_a_consumed_offset_has_lost_records() {
 }
 
 #[test]
+fn a_log_that_was_filled_again_from_its_start_has_lost_all_records() {
+    let mut scenario = Scenario::new();
+    let mut consumer = Consumer::join(&mut scenario, 1);
+    consumer.fetch(0, records(0..9), 9);
+    let client_id = consumer.scenario.client_id;
+    produce_to(consumer.scenario, CONTROLLER, Produce::default());
+    consumer.scenario.client_id = client_id;
+    consumer.fetch(4, Vec::new(), 4);
+    let report = report(&scenario);
+    let loss = only_alarm(&report);
+    assert!(
+        loss.text.contains("it had reached offset 9, and then began again at 0"),
+        "{report}"
+    );
+    assert!(loss.remedy.contains("log.dirs"), "{report}");
+}
+
+#[test]
 fn a_new_leader_that_reuses_an_offset_has_lost_records() {
     let rules = |is_one_cluster, appends: &[(Address, i64)]| {
         let mut scenario = Scenario::new();
