@@ -181,7 +181,7 @@ pub static ERROR_CODES: [ErrorCode; 138] = [
         "ACLs need authorizer.class.name on brokers and controllers. Plan that change: by default, an authorizer denies all clients and nodes that have no ACL"),
     row("OPERATION_NOT_ATTEMPTED", Retriable, "another part of the same request has failed",
         "See the other errors in the response"),
-    row("KAFKA_STORAGE_ERROR", Retriable, "the server cannot use the disk with this partition",
+    row("KAFKA_STORAGE_ERROR", Retriable, "the server cannot use one of its log directories",
         "See the broker log, and check the directories in log.dirs"),
     row("LOG_DIR_NOT_FOUND", Fatal, "the broker does not have this log directory",
         "Compare the path with log.dirs on the broker"),

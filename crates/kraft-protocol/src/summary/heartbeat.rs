@@ -17,6 +17,10 @@ pub(crate) fn request(request: BrokerHeartbeatRequest, out: &mut String) {
     } else if request.want_fence() == Some(true) {
         out.push_str(", wants to be fenced");
     }
+    if let offline @ 1.. = phrases::array_length(request.offline_log_dirs()) {
+        out.push_str(", ");
+        phrases::write_count(offline, "offline log directory", "offline log directories", out);
+    }
 }
 
 /// Summarizes a BrokerHeartbeat response: `, fenced, not caught up`.

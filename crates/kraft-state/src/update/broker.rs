@@ -10,7 +10,6 @@ use kraft_protocol::views::{AnyMessage, BrokerRegistrationRequest, BrokerRegistr
 use super::quorum::record_supported_level;
 use crate::facts::{
     ClusterName, Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, first_listeners,
-    offline_directories,
 };
 use crate::model::capture::coverage::count_sighting;
 use crate::model::cluster::broker::{
@@ -231,7 +230,6 @@ fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration
     broker.accepted = Some(accepted);
     broker.fenced = None;
     broker.shutting_down = None;
-    broker.offline_directories.clear();
     let previous_directories = std::mem::replace(&mut broker.directories, registration.directories.clone());
 
     let cluster = state.cluster.registrations.entry(registration.cluster());
@@ -329,9 +327,6 @@ pub(super) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
         history,
     });
     broker.client = Some(facts.client);
-    if let Some(heartbeat) = facts.message.cast() {
-        broker.offline_directories = offline_directories(heartbeat).map(|(id, _)| id).collect();
-    }
 
     if request.wants_shutdown {
         on_shutdown_request(node, facts.pdu_ref(), state);

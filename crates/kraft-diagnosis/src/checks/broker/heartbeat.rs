@@ -1,6 +1,5 @@
 //! A heartbeat has an old epoch, or names a log directory that has failed.
 
-use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::error_codes;
 use kraft_protocol::views::BrokerHeartbeatRequest;
 use kraft_state::facts::{HeartbeatRequest, HeartbeatResponse, MessageContent, RequestInfo, offline_directories};
@@ -13,8 +12,8 @@ rules! {
     /// Fires when the broker epoch in a BrokerHeartbeat request differs from the one in that broker's last accepted
     /// registration in the capture. It is harmless if the capture has missed a later registration.
     note STALE_EPOCH = "stale_epoch", Warn, Sequence, "Heartbeat with another broker epoch than the captured registration", can_end;
-    /// Fires when a BrokerHeartbeat request lists a log directory as offline that the broker's previous heartbeat, if
-    /// any, did not. The directory may have failed before the capture began.
+    /// Fires when a BrokerHeartbeat request lists a log directory as offline. The directory may have failed before the
+    /// capture began.
     problem LOG_DIR_OFFLINE = "log_dir_offline", Warn, Request, "Log directory has failed";
     /// Fires when a controller rejects a BrokerHeartbeat request with STALE_BROKER_EPOCH, whether or not the broker's
     /// registration was captured.
@@ -60,21 +59,21 @@ fn stale_epoch(context: &Context, request: BrokerHeartbeatRequest, out: &mut Rec
     }
 }
 
-/// Every heartbeat contains all failed directories, but each one is reported only once.
+/// Every heartbeat lists all directories that have failed since the broker's start. Only the first one gets an expert item, and the
+/// others show that the problem goes on.
 fn log_dir_offline(context: &Context, request: BrokerHeartbeatRequest, out: &mut Recorder) {
-    let is_new = |(id, _): &([u8; 16], ByteRange)| {
-        context
-            .broker
-            .is_none_or(|broker| !broker.offline_directories.contains(id))
-    };
-    for (id, place) in offline_directories(request).filter(is_new) {
+    for (id, place) in offline_directories(request) {
         let cause = say!(
             "Log directory {directory} of broker {broker} has failed",
             directory = Argument::Uuid(id),
             broker = node_id(broker_id(context))
         );
         let remedy = "Check the broker's log and the disk";
-        out.report(LOG_DIR_OFFLINE.at(place, cause, remedy));
+        out.report(
+            LOG_DIR_OFFLINE
+                .at(place, cause, remedy)
+                .once_per((id, request.broker_epoch())),
+        );
     }
 }
 

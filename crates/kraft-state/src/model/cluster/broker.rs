@@ -162,8 +162,6 @@ pub struct Broker {
     pub shutdown_granted: Option<(i64, PduId)>,
     /// The latest heartbeats, if they have equal gaps and the metadata log has fenced the broker in each gap.
     pub evenly_late_heartbeats: Option<Box<Occurrences<PduRef>>>,
-    /// The offline log directories in the last heartbeat.
-    pub offline_directories: Directories,
     /// The log directories in the last accepted registration.
     pub(crate) directories: Directories,
 }

@@ -2,6 +2,7 @@
 
 use kafka_protocol::messages::BrokerHeartbeatRequest;
 use kraft_testing::findings::{finding_texts, last_finding_text};
+use kraft_testing::reports::report;
 use kraft_testing::scenario::{HOST_1, Scenario};
 use kraft_testing::scenes::broker::{exchange_heartbeat, heartbeat_with_error, register_broker};
 use kraft_testing::scenes::messages::{OTHER_CLUSTER, directory, heartbeat, incarnation, registration, unfenced};
@@ -53,14 +54,32 @@ pub(super) const PAIRS: &[Pair] = &[
 ];
 
 #[test]
-fn a_failed_log_directory_is_reported_once() {
+fn a_failed_log_directory_is_reported_once_for_each_start_of_its_broker() {
     let mut scenario = Scenario::new();
-    let connection = register_broker(&mut scenario, &registration(1), 7);
-    for failed in [&[1][..], &[1], &[1, 2], &[2], &[1, 2]] {
-        let failed = failed.iter().copied().map(directory).collect();
-        scenario.request(connection, 1, &heartbeat(1, 7).with_offline_log_dirs(failed));
+    for (epoch, heartbeats) in [(7, &[&[1][..], &[1], &[1, 2], &[1, 2]][..]), (8, &[&[1], &[1]])] {
+        let connection = register_broker(&mut scenario, &registration(1), epoch);
+        for failed in heartbeats {
+            let failed = failed.iter().copied().map(directory).collect();
+            scenario.request(connection, 1, &heartbeat(1, epoch).with_offline_log_dirs(failed));
+        }
     }
     assert_eq!(finding_texts(&scenario, "log_dir_offline").len(), 3);
+}
+
+#[test]
+fn a_failed_log_directory_is_ongoing_while_heartbeats_list_it() {
+    let mut scenario = Scenario::new();
+    let connection = register_broker(&mut scenario, &registration(1), 7);
+    for _ in 0..30 {
+        scenario.pause(2000);
+        let request = heartbeat(1, 7).with_offline_log_dirs(vec![directory(1)]);
+        exchange_heartbeat(&mut scenario, connection, &request, &unfenced());
+    }
+    let report = report(&scenario);
+    let [problem] = &report.problems[..] else {
+        panic!("{report}")
+    };
+    assert!(problem.rule == "log_dir_offline" && problem.ongoing, "{report}");
 }
 
 #[test]
