@@ -57,6 +57,8 @@ pub(super) enum Behavior {
         max: i16,
     },
     Rack(Option<Name>),
+    /// The number of log directories, if there are several.
+    Directories(usize),
 }
 
 impl Behavior {
@@ -233,6 +235,7 @@ impl ProgramBehaviors {
             } => describe_feature(&name(feature), min, max),
             Behavior::Rack(Some(rack)) => format!("rack {}", name(rack)),
             Behavior::Rack(None) => "rack (none)".to_owned(),
+            Behavior::Directories(count) => format!("{count} log directories"),
         })
     }
 }

@@ -334,6 +334,9 @@ impl BaselineBuilder {
         self.add(broker, api);
         let rack = body.rack().map(|rack| names.intern(NameKind::Keyword, rack));
         self.add(broker, Behavior::Rack(rack));
+        if let count @ 2.. = body.log_dirs().count() {
+            self.add(broker, Behavior::Directories(count));
+        }
         for (name, protocol) in listener_protocols(body) {
             let name = names.intern(NameKind::Keyword, name);
             self.add(broker, Behavior::Listener { name, protocol });
