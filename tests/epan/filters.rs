@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
+use kraft_testing::corpus::bundled;
 use kraft_testing::recordings::read_capture;
 use serde_json::Value;
 
@@ -170,4 +171,12 @@ fn idle_marks_both_halves_and_the_button_hides_them() {
         frames(button),
         frames("(kraft and not kraft.idle) or kraft.problem or kraft.warning or not tcp")
     );
+}
+
+#[test]
+fn both_directions_of_an_envelope_match_the_api_inside_it() {
+    let file = tshark().readable_copy(&bundled("faults/report-old-broker-blocks-upgrade.pcap"));
+    let filter = r#"kraft.api_key == "Envelope" and kraft.api_key == "UpdateFeatures""#;
+    let frames = tshark().run(&["-r", &file, "-Y", filter, "-Tfields", "-eframe.number"]);
+    assert_eq!(frames, "631\n634\n708\n710\n");
 }

@@ -7,10 +7,11 @@ use kraft_protocol::bytes::{ExpertInfo, FieldId, FieldNode, FieldValue, FoundVal
 use kraft_protocol::decode::records::{RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID, sasl};
 use kraft_protocol::schema::FilterValue::{Bytes, Duration, Frame, Int, Present, Text, Uuid};
+use kraft_protocol::schema::messages::ENVELOPE_REQUEST;
 use kraft_protocol::schema::messages::FIND_COORDINATOR_REQUEST;
 use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{
-    self, ApiVersion, ErrorCodeSet, FilterId, FilterValue, MessageSpec, generated, header, values_outside_records,
+    self, ErrorCodeSet, FilterId, FilterValue, MessageSpec, generated, header, values_outside_records,
 };
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{Direction, Name, NameKind, NameTable, truncate_name};
@@ -317,14 +318,23 @@ impl<'a> AnnotatedPdu<'a> {
 
     /// Repeats the API and the broker id of a request in its response.
     fn list_request_fields(&self, sink: &mut impl FieldSink) {
+        const API_KEY: FilterId = FilterId::of(header::API_KEY);
+        const API_VERSION: FilterId = FilterId::of(header::API_VERSION);
         const BROKER_ID: FilterId = FilterId::named("kraft.broker_id");
         let dissection = self.dissection;
         let state = &self.analysis.state;
-        if let Some(ApiVersion { key, version }) = dissection.api {
-            sink.offer(const { FilterId::of(header::API_KEY) }, Shown, || Some(Int(key.into())));
-            sink.offer(const { FilterId::of(header::API_VERSION) }, Shown, || {
-                Some(Int(version.into()))
-            });
+        if let Some(api) = dissection.api {
+            sink.offer(API_KEY, Shown, || Some(Int(api.key.into())));
+            sink.offer(API_VERSION, Shown, || Some(Int(api.version.into())));
+            // The request has both headers, so the same filter must find its response, even if the Envelope was rejected.
+            if api.key == ENVELOPE_REQUEST.key
+                && let Some(forwarded) = dissection
+                    .request
+                    .and_then(|request| state.capture.pdus.forwarded_api(request))
+            {
+                sink.offer(API_KEY, Hidden, || Some(Int(forwarded.key.into())));
+                sink.offer(API_VERSION, Hidden, || Some(Int(forwarded.version.into())));
+            }
             sink.offer(BROKER_ID, Shown, || {
                 match state.capture.pdus.named_broker(dissection.id?)? {
                     NamedBroker::Id(broker) => Some(Int(broker.into())),

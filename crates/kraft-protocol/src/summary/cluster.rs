@@ -5,6 +5,7 @@ use std::fmt::Write;
 use super::context::SummaryContext;
 use super::errors::write_errors;
 use super::{endpoint, feature, partitions, phrases};
+use crate::schema::METADATA_VERSION;
 use crate::schema::values::{UPGRADE_TYPES, enum_name};
 use crate::util::text::write_text;
 use crate::views::{
@@ -68,7 +69,11 @@ pub(crate) fn allocate_producer_ids_response(response: AllocateProducerIdsRespon
 
 /// Summarizes an UpdateFeatures request: `, metadata.version 25 (4.0-IV3), UPGRADE, validate only`.
 pub(crate) fn update_features_request(request: UpdateFeaturesRequest, out: &mut String) {
-    let Some(first) = request.feature_updates().next() else {
+    // A release upgrade lists all features, in no particular order.
+    let of_release = request
+        .feature_updates()
+        .find(|update| update.feature() == Some(METADATA_VERSION));
+    let Some(first) = of_release.or_else(|| request.feature_updates().next()) else {
         return;
     };
     out.push_str(", ");

@@ -1,7 +1,7 @@
 //! Summaries of BrokerRegistration for the Info column.
 
 use super::errors::write_error;
-use super::{endpoint, feature};
+use super::{endpoint, feature, phrases};
 use crate::util::text::{write_number, write_text};
 use crate::views::{BrokerRegistrationRequest, BrokerRegistrationResponse, broker_registration_request};
 
@@ -19,6 +19,7 @@ pub(crate) fn request(request: BrokerRegistrationRequest, out: &mut String) {
     if let Some(first) = request.listeners().next() {
         out.push_str(", ");
         listener(first, out);
+        phrases::write_and_more(phrases::array_length(request.listeners()), "listener", "listeners", out);
     }
 }
 

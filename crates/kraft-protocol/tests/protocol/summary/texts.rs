@@ -539,6 +539,28 @@ mod cluster {
     }
 
     #[test]
+    fn an_update_of_several_features_begins_with_the_metadata_version() {
+        let update = |(name, level)| {
+            update_features_request::FeatureUpdateKey::default()
+                .with_feature(text(name))
+                .with_max_version_level(level)
+        };
+        let updates = [("group.version", 1), ("metadata.version", 25)].map(update);
+        let request = UpdateFeaturesRequest::default().with_feature_updates(updates.into());
+        assert_eq!(
+            info(&schema::UPDATE_FEATURES_REQUEST, 1, &request),
+            ", metadata.version 25 (4.0-IV3), UPGRADE and 1 more feature"
+        );
+    }
+
+    #[test]
+    fn a_heartbeat_shows_its_offline_directories() {
+        let request = BrokerHeartbeatRequest::default().with_offline_log_dirs(vec![uuid::Uuid::from_u128(1000)]);
+        let info = info(&schema::BROKER_HEARTBEAT_REQUEST, 1, &request);
+        assert!(info.ends_with(", 1 offline log directory"), "{info}");
+    }
+
+    #[test]
     fn feature_levels_show_their_kafka_release() {
         use update_features_request::FeatureUpdateKey;
         use update_features_response::UpdatableFeatureResult;
