@@ -496,7 +496,7 @@ impl Failure {
     /// The time from the start of the failure to its latest evidence, or to its known end.
     pub(crate) fn period(&self) -> Period {
         let mut period = Period::between(self.first.at, self.last.at);
-        // If the clock has stepped back, the period still does not end before its start.
+        // If the clock has stepped back, the period ends at the first evidence.
         period.last.time = period.last.time.max(self.end());
         period
     }

@@ -403,8 +403,8 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_does_not_end_before_its_start_if_the_clock_steps_back() {
-        assert_eq!(attempt(3).since(at(10)).period().length(), TimeDelta::ZERO);
+    fn the_period_of_a_failure_is_in_order_if_the_clock_steps_back() {
+        assert_eq!(attempt(3).since(at(10)).period().length(), TimeDelta::from_secs(7));
     }
 
     #[test]
