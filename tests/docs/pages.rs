@@ -159,7 +159,7 @@ fn each_example_filter_matches_in_its_linked_capture() {
         assert!(!found.is_empty(), "{question} {filter} finds nothing in {capture}");
         checked += 1;
     }
-    assert_eq!(checked, 18, "the number of questions");
+    assert_eq!(checked, 20, "the number of questions");
 }
 
 #[test]
@@ -498,7 +498,7 @@ fn the_profile_has_columns_for_client_topic_and_response_time() {
     };
     let ours = |frame| line(frame)[line(frame).len() - 4..].to_vec();
     let request = "[Problem 1] BrokerRegistration v3 Request, broker 2, cluster FG7wh_aHR3--sFBlvgMVSw, \
-                   INTERNAL://127.0.0.1:19093 (PLAINTEXT)";
+                   INTERNAL://127.0.0.1:19093 (PLAINTEXT) and 1 more listener";
     assert_eq!(ours("107"), ["2", "", "", request]);
     let response = "[Problem 1] BrokerRegistration v3 Response, UNSUPPORTED_VERSION (35): the broker supports metadata.version 1-19, but \
                     the finalized level is 21 (3.9-IV0)";

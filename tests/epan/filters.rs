@@ -175,7 +175,7 @@ fn idle_marks_both_halves_and_the_button_hides_them() {
 
 #[test]
 fn both_directions_of_an_envelope_match_the_api_inside_it() {
-    let file = tshark().readable_copy(&bundled("faults/report-old-broker-blocks-upgrade.pcap"));
+    let file = tshark().readable_copy(&bundled("report-old-broker-blocks-upgrade.pcap"));
     let filter = r#"kraft.api_key == "Envelope" and kraft.api_key == "UpdateFeatures""#;
     let frames = tshark().run(&["-r", &file, "-Y", filter, "-Tfields", "-eframe.number"]);
     assert_eq!(frames, "631\n634\n708\n710\n");

@@ -130,7 +130,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_records(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &fence(1, 7))])),
         field: "",
         evidence_frame: None,
-        text: "metadata.version was finalized at level 25",
+        text: "metadata.version was finalized at level 25 (4.0-IV3)",
     },
     Pair {
         rule: "registered_elsewhere",

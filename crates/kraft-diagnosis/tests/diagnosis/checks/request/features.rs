@@ -5,7 +5,7 @@ use kafka_protocol::messages::{
     ApiVersionsRequest, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, GroupId,
 };
 use kraft_testing::findings::finding_texts;
-use kraft_testing::recordings::report_of_frames_in;
+use kraft_testing::recordings::report_of_file;
 use kraft_testing::scenario::{HOST_1, Scenario};
 use kraft_testing::scenes::messages::finalized;
 
@@ -22,7 +22,7 @@ pub(super) const PAIRS: &[Pair] = &[Pair {
     does_not_trigger: |scenario| join_in_vain(scenario, KAFKA_4, &[("metadata.version", 25), ("group.version", 1)]),
     field: "ErrorCode",
     evidence_frame: Some(2),
-    text: "group.version is 0, but the group protocol consumer needs 1, so test cannot be a member of group readers. \
+    text: "group.version is 0, but the group protocol consumer needs 1, so billing cannot be a member of group readers. \
            Raise the level with kafka-features.sh upgrade --feature group.version=1, which usually cannot be undone",
 }];
 
@@ -37,7 +37,7 @@ fn a_server_that_may_not_have_the_feature_is_not_told_to_raise_it() {
 
 #[test]
 fn a_scram_user_that_cannot_be_created_and_its_failed_authentications_are_one_problem() {
-    let report = report_of_frames_in("faults/scram-metadata-version.pcap.zst");
+    let report = report_of_file("scram-metadata-version.pcap.zst");
     let [problem] = &report.problems[..] else {
         panic!("{report}")
     };
@@ -49,6 +49,7 @@ fn a_scram_user_that_cannot_be_created_and_its_failed_authentications_are_one_pr
 
 /// A consumer learns the finalized levels, and then gets UNSUPPORTED_VERSION for its heartbeat.
 fn join_in_vain(scenario: &mut Scenario, lowest_fetch: i16, levels: &[(&'static str, i16)]) {
+    scenario.client_id = "billing";
     let connection = scenario.connect(HOST_1);
     let fetch = ApiVersion::default()
         .with_api_key(1)
