@@ -204,8 +204,8 @@ fn describe_hidden_changes(state: &State) -> Option<NotRead> {
     describe_undecoded(
         state.capture.coverage.repeated_hidden_changes,
         ["A response", "responses"],
-        "confirmed yet another change of the same topics or configs. Their names and values are hidden in this newer \
-         version, so it is unknown whether a change keeps being reverted",
+        "confirmed a change of topics or configs that had already been changed twice. Their names and values are hidden in \
+         this newer version, so the report cannot tell whether a change keeps being reverted",
         UPDATE_DEFINITIONS,
     )
 }
