@@ -198,6 +198,7 @@ fn check_end(state: &State, out: &mut Finalizer) {
     out.retract_mixed();
     revise::unknown_versions::at_end(state, out);
     protocol::at_end(state, &successes, out);
+    revise::failed_disks::at_end(state, out);
     revise::victims::at_end(state, out);
     revise::planned::at_end(state, out);
     revise::afterwards::at_end(state, out);

@@ -6,7 +6,7 @@ mod duplicates;
 mod features;
 mod fencing;
 mod forwarding;
-mod heartbeat;
+pub(super) mod heartbeat;
 mod listeners;
 pub(crate) mod metadata_log;
 mod migration;

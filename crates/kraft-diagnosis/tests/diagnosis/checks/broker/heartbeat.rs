@@ -1,7 +1,9 @@
 //! Tests `kraft_diagnosis::checks::broker::heartbeat`.
 
 use kafka_protocol::messages::BrokerHeartbeatRequest;
+use kraft_report::Entry;
 use kraft_testing::findings::{finding_texts, last_finding_text};
+use kraft_testing::recordings::report_of_file;
 use kraft_testing::reports::report;
 use kraft_testing::scenario::{HOST_1, Scenario};
 use kraft_testing::scenes::broker::{exchange_heartbeat, heartbeat_with_error, register_broker};
@@ -80,6 +82,20 @@ fn a_failed_log_directory_is_ongoing_while_heartbeats_list_it() {
         panic!("{report}")
     };
     assert!(problem.rule == "log_dir_offline" && problem.ongoing, "{report}");
+}
+
+#[test]
+fn a_tool_that_asks_about_a_failed_log_directory_adds_no_problem() {
+    let report = report_of_file("disk-fails.pcap.zst");
+    let about_disk = |entry: &&Entry| entry.rule == "log_dir_offline" || entry.text.contains("KAFKA_STORAGE_ERROR");
+    let [problem] = report.problems.iter().filter(about_disk).collect::<Vec<_>>()[..] else {
+        panic!("{report}")
+    };
+    assert_eq!(
+        problem.text.to_string(),
+        "Log directory CBx2Ei4NViVQbDWrBO5bpg of broker 2 has failed"
+    );
+    assert!(problem.ongoing, "{report}");
 }
 
 #[test]
