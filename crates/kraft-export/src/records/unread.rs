@@ -11,7 +11,7 @@ use kraft_state::{Sightings, State, count_sighting};
 use super::filter::RecordFilter;
 use super::transfer::Transfer;
 
-/// Everything that an export lacks, apart from the defects of the capture. Each count has the frame of the first one.
+/// Everything that an export lacks, apart from the defects of the capture.
 #[derive(Debug, Default)]
 pub(super) struct UnreadRecords {
     /// The Produce requests and Fetch responses that are cut, malformed, or of an unknown version.

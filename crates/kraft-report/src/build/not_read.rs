@@ -121,7 +121,7 @@ pub fn describe_session_resets(loss: ResetLoss, state: &State) -> Option<NotRead
 /// The nouns for [`describe_undecoded`] if the items are messages.
 pub const MESSAGES: [&str; 2] = ["A message", "messages"];
 
-/// The entry for a number of items that could not be decoded, and the frame of the first one; `None` if there are none.
+/// The entry for the items that could not be decoded; `None` if there are none.
 /// `one` is their singular as it starts a sentence, and `many` their plural. `predicate` must fit both.
 pub fn describe_undecoded(
     sightings: Option<Sightings>,
@@ -155,7 +155,7 @@ pub fn describe_once(reason: NotReadReason, text: &str, remedy: &str) -> NotRead
     }
 }
 
-/// The entry for a number of messages that exceed their limits, and the frame of the first one; `None` if there are none.
+/// The entry for the messages that exceed their limits; `None` if there are none.
 pub fn describe_oversized_messages(sightings: Option<Sightings>) -> Option<NotRead> {
     let mut entry = describe_undecoded(
         sightings,

@@ -156,7 +156,7 @@ pub struct EvidenceItem {
     pub reason: RedactableText,
 }
 
-/// A change of the cluster shortly before an [`Entry`](crate::Entry) began. It need not be the cause.
+/// A change of the cluster shortly before an [`Entry`] began. It need not be the cause.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 #[non_exhaustive]
 pub struct PrecedingChange {

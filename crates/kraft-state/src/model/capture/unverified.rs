@@ -55,7 +55,7 @@ impl UnverifiedBatches {
         self.waiting.remove(&batch.hash);
     }
 
-    /// The number of batches, and the frame of the first one; `None` if there are none.
+    /// The batches; `None` if there are none.
     pub fn sightings(&self) -> Option<Sightings> {
         let mut counter = self.evicted;
         for &frame in self.waiting.values() {
