@@ -4,7 +4,7 @@ use foldhash::HashSet;
 use kraft_protocol::bytes::{FieldValue, FoundValue, StructView};
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, PATTERN_TYPES, RESOURCE_TYPES, enum_name};
-use kraft_protocol::schema::{ApiVersion, MessageSpec, hides_strings};
+use kraft_protocol::schema::{self, MessageSpec};
 use kraft_protocol::util::{Direction, Name, NameKind, NameTable};
 use kraft_protocol::views::{
     AclEntry, AlterClientQuotasRequest, AlterClientQuotasResponse, AlterPartitionReassignmentsRequest,
@@ -227,9 +227,10 @@ pub struct AdminRequest {
 impl AdminRequest {
     /// Whether a message is read as one. Any request with hidden names is, because its response cannot tell them either.
     #[inline]
-    pub(crate) fn covers(message: &MessageSpec, direction: Direction, version: i16) -> bool {
-        REQUESTS.contains(&message.id)
-            || (direction == Direction::Request && hides_strings(ApiVersion::new(message.key, version)))
+    pub(crate) fn covers(kind: &MessageSpec, direction: Direction, message: StructView) -> bool {
+        let may_hide_names =
+            || direction == Direction::Request && schema::api(kind.key).is_some_and(|api| api.carries_secrets());
+        REQUESTS.contains(&kind.id) || (may_hide_names() && hidden_names(message).is_some())
     }
 
     /// Reads a request that it [covers](Self::covers).

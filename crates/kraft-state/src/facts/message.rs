@@ -131,7 +131,7 @@ pub struct Facts<'a> {
     pub partitions: &'a [PartitionEntry<'a>],
     /// Whether the message is a request or a response.
     pub direction: Direction,
-    /// The API version.
+    /// The API version. If that is newer than the schema, this is the version whose layout was read.
     pub version: i16,
     /// The PDU that contains the message.
     pub id: PduId,

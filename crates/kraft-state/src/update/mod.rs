@@ -174,7 +174,7 @@ fn apply_content(facts: &Facts, state: &mut State) -> RequestInfo {
             return client::on_lookup_request(facts, state);
         }
         MessageContent::Other
-            if admin::AdminRequest::covers(facts.kind, facts.direction, facts.version) && facts.is_complete =>
+            if admin::AdminRequest::covers(facts.kind, facts.direction, facts.message) && facts.is_complete =>
         {
             return RequestInfo::Admin(Box::new(admin::AdminRequest::read(facts.message, &state.names)));
         }
