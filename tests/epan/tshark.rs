@@ -149,7 +149,7 @@ fn the_info_column_describes_the_message() {
     assert_eq!(
         lines[0],
         "KRaft\tBrokerRegistration v4 Request, broker 4, cluster 3iGUV1m1HTdSD1vw6s_3qA, \
-         PLAINTEXT://broker-4.kafka-headless.streaming.svc.cluster.local:9092 (PLAINTEXT)"
+         PLAINTEXT://broker-4.kafka-headless.streaming.svc.cluster.local:9092 (PLAINTEXT) and 2 more listeners"
     );
     assert_eq!(
         lines[1],
@@ -480,11 +480,16 @@ fn generated_items(dissected: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
     if let (Direction::Response, Some(ApiVersion { key, version })) = (dissection.direction, dissection.api) {
         items.push(item("kraft.api_key", 0, 0, key.to_string()));
         items.push(item("kraft.api_version", 0, 0, version.to_string()));
+        let pdus = &analysis.state().capture.pdus;
+        if let Some(forwarded) = dissection.request.and_then(|request| pdus.forwarded_api(request)) {
+            items.push(item("kraft.api_key", 0, 0, forwarded.key.to_string()));
+            items.push(item("kraft.api_version", 0, 0, forwarded.version.to_string()));
+        }
         let innermost_key = dissection.inner.map_or(key, |forwarded| forwarded.api.key);
         let names_broker = schema::api(innermost_key)
             .is_some_and(|api| api.request.root.children().iter().any(|field| field.name == "BrokerId"));
         let named = match dissection.id {
-            Some(id) if names_broker => analysis.state().capture.pdus.named_broker(id),
+            Some(id) if names_broker => pdus.named_broker(id),
             _ => None,
         };
         if let Some(NamedBroker::Id(id)) = named {
