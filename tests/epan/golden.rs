@@ -188,6 +188,10 @@ fn without_bytes(line: &str) -> &str {
 
 /// Shortens a long finding, because each Wireshark version truncates and marks it differently.
 fn shortened(line: &str) -> String {
+    // In the first line of a tree, Wireshark 4.0 puts its mark before the name of the protocol.
+    if let Some(first) = line.strip_prefix(" [truncated]") {
+        return shortened(&format!("[…] {first}"));
+    }
     let text = line.trim_start();
     if !text.starts_with('[') || text.len() < 200 {
         return line.to_owned();

@@ -85,6 +85,8 @@ impl Tshark {
         let folder = tshark.home.join(REPLACEMENT_FOLDER).join("json");
         fs::create_dir_all(&folder).expect("the home folder can be written");
         fs::write(folder.join("jsonmain.xml"), "<json-dictionary/>").expect("the home folder can be written");
+        // It also complains about this folder when it applies the preferences of a profile.
+        fs::create_dir_all(folder.with_file_name("trdp")).expect("the home folder can be written");
         tshark
     }
 
