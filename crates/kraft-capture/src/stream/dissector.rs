@@ -9,7 +9,6 @@ use super::sink::DynSink;
 use super::splitter::{DissectAs, PduSplitter, StreamState};
 use super::tls::stream::TlsStream;
 
-/// A TLS connection on an unknown port is given up if the sender of its plaintext has changed this many times without a
 /// The buffers for one direction of a connection.
 #[derive(Debug)]
 struct DirectionBuffers {

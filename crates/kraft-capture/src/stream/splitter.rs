@@ -14,6 +14,7 @@ use super::reassembly::{PartialPdu, Reassembler};
 use super::sink::{DynSink, PduSink};
 use super::tls::stream::TlsStream;
 
+/// A TLS connection on an unknown port is given up if the sender of its plaintext has changed this many times without a
 /// Kafka request.
 const MAX_UNRECOGNIZED_TURNS: u32 = 64;
 

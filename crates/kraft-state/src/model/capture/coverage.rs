@@ -52,7 +52,7 @@ pub struct Sightings {
     pub first_frame: u32,
 }
 
-/// Counts one more of the things that a counter may not have seen yet.
+/// Adds a sighting in this frame. A counter is `None` until its first one.
 pub fn count_sighting(counter: &mut Option<Sightings>, frame: u32) {
     counter
         .get_or_insert(Sightings {
