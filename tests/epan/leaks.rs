@@ -16,7 +16,7 @@ use kraft_testing::dissection::{DissectedPdu, pdus_of};
 use kraft_testing::wire::{from_hex, with_size_prefix};
 
 use crate::harness::instructions::require_valgrind;
-use crate::harness::tshark::{statistics, tshark};
+use crate::harness::tshark::{minor_version, statistics, tshark};
 
 /// Only the leak report is used, so valgrind does not need to track undefined values.
 const VALGRIND: &[&str] = &[
@@ -94,9 +94,14 @@ fn no_memory_leaks_whichever_item_fails() {
             .filter(|record| is_plugin_allocation(record))
     };
     let lost = Vec::from_iter(plugin_records("are definitely lost").filter(|record| !is_one_time_allocation(record)));
-    // Whether the one-time allocations are lost or still reachable depends on the version of Wireshark.
+    // The one-time allocations show that leaks would be found. From Wireshark 5.0 on, they may still be reachable.
+    let heading = if *minor_version(&tshark().run(&["--version"])) >= *"5.0" {
+        " in loss record "
+    } else {
+        "are definitely lost"
+    };
     assert!(
-        plugin_records(" in loss record ").any(is_one_time_allocation),
+        plugin_records(heading).any(is_one_time_allocation),
         "the plugin's blocks are not recognized in valgrind's report:\n{stderr}"
     );
     assert!(lost.is_empty(), "{} blocks are lost. The first:{}", lost.len(), lost[0]);
