@@ -146,18 +146,22 @@ pub fn sample_if_quick<T>(inputs: Vec<T>) -> Vec<T> {
     }
 }
 
-/// Runs `work` on all captures, using all processors, and returns the results in no particular order. If it panics for
-/// one capture, the others are still tested.
+/// Runs `work` on all captures, using all processors, and returns the results in the order of the captures. If it panics
+/// for one capture, the others are still tested.
 pub fn in_parallel<R: Send>(captures: &[PathBuf], work: impl Fn(&Path) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
     let run_worker = || {
         let mut results = Vec::new();
-        while let Some(capture) = captures.get(next.fetch_add(1, Ordering::Relaxed)) {
-            results.push(catch_unwind(AssertUnwindSafe(|| work(capture))).map_err(|_| name(capture)));
+        loop {
+            let index = next.fetch_add(1, Ordering::Relaxed);
+            let Some(capture) = captures.get(index) else {
+                return results;
+            };
+            let result = catch_unwind(AssertUnwindSafe(|| work(capture)));
+            results.push((index, result.map_err(|_| name(capture))));
         }
-        results
     };
-    let results: Vec<Result<R, &str>> = thread::scope(|scope| {
+    let results: BTreeMap<usize, Result<R, &str>> = thread::scope(|scope| {
         let workers: Vec<_> = (0..thread::available_parallelism().map_or(1, Into::into))
             .map(|_| scope.spawn(run_worker))
             .collect();
@@ -166,9 +170,9 @@ pub fn in_parallel<R: Send>(captures: &[PathBuf], work: impl Fn(&Path) -> R + Sy
             .flat_map(|worker| worker.join().expect("workers should catch all panics"))
             .collect()
     });
-    let failed: Vec<_> = results.iter().filter_map(|result| result.as_ref().err()).collect();
+    let failed: Vec<_> = results.values().filter_map(|result| result.as_ref().err()).collect();
     assert!(failed.is_empty(), "failed, see above: {failed:?}");
-    results.into_iter().flatten().collect()
+    results.into_values().flatten().collect()
 }
 
 fn is_encrypted(path: &Path) -> bool {
