@@ -218,7 +218,7 @@ impl RecordPrinter {
         }
         self.transfers
             .extend(self.export.read_pdu(dissection, pdu, tape, analysis.state()));
-        self.print();
+        self.print(analysis.state());
     }
 
     /// Exports the batches of the current packet, which has this frame number.
@@ -230,24 +230,24 @@ impl RecordPrinter {
                 self.export.add(transfer, analysis.state());
             }
         }
-        self.print();
+        self.print(analysis.state());
     }
 
     /// Prints the records whose outcome is known.
-    fn print(&mut self) {
+    fn print(&mut self, state: &State) {
         if self.failure.is_none() {
-            self.failure = self.try_print().err();
+            self.failure = self.try_print(state).err();
         }
     }
 
-    fn try_print(&mut self) -> io::Result<()> {
+    fn try_print(&mut self, state: &State) -> io::Result<()> {
         if !self.export.has_records() {
             return Ok(());
         }
         // SAFETY: the function only flushes a stream of the C library.
         unsafe { sys::kraft_flush_stdout() };
         let mut out = BufWriter::new(io::stdout().lock());
-        self.export.write_records(&mut out)?;
+        self.export.write_records(state, &mut out)?;
         out.flush()
     }
 
@@ -255,14 +255,14 @@ impl RecordPrinter {
     fn end_session(&mut self, state: &State) {
         self.transfers.clear();
         self.export.finish(state);
-        self.print();
+        self.print(state);
         self.export.restart();
     }
 
     /// Prints the remaining records, and returns `of_capture` together with what the export itself could not read.
     fn finish(mut self, of_capture: Vec<NotRead>, state: &State) -> io::Result<Vec<NotRead>> {
         self.export.finish(state);
-        self.print();
+        self.print(state);
         if let Some(error) = self.failure {
             return Err(error);
         }

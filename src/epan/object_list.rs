@@ -59,9 +59,9 @@ impl ObjectList {
     }
 
     /// Passes each value whose outcome is known to `add`, with its frame. Returns a message if this reaches a limit.
-    pub(super) fn drain(&mut self, mut add: impl FnMut(u32, RecordFile)) -> Option<String> {
+    pub(super) fn drain(&mut self, analysis: &Analysis, mut add: impl FnMut(u32, RecordFile)) -> Option<String> {
         loop {
-            let record = self.export.next_record()?;
+            let record = self.export.next_record(analysis.state())?;
             let Some(mut file) = RecordFile::of(&record, self.count + 1) else {
                 continue;
             };

@@ -65,7 +65,7 @@ unsafe extern "C" fn kraft_objects_finish(list: *mut c_void) {
 /// `list` must point to the `export_object_list_t` of an export that is still open. It may be null if there are no new
 /// rows.
 unsafe fn add_objects(list: *mut c_void, plugin: &mut Plugin) -> Option<String> {
-    plugin.objects.drain(|frame, file| {
+    plugin.objects.drain(&plugin.analysis, |frame, file| {
         let shown = plugin.frames.shown(frame).unwrap_or(frame);
         let [topic, content_type, name] =
             [&file.topic, file.content_type, &file.name].map(|text| CString::new(text).unwrap_or_default());

@@ -25,7 +25,7 @@ const LAYERS: [(&str, &[&str]); 5] = [
     ),
     (
         "kraft-capture",
-        &["file", "network", "stream", "pasted", "encode", "extract", "api"],
+        &["file", "log", "network", "stream", "pasted", "encode", "extract", "api"],
     ),
 ];
 

@@ -10,7 +10,7 @@ use kraft_protocol::bytes::{FieldIndex, Tape};
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_state::facts::{RequestInfo, read_partitions};
 use kraft_state::pdu::{DecodedPdu, Dissection, MessageBody, NewPdu, Pdu, affects_other_messages};
-use kraft_state::{PendingRequest, apply_identity, apply_message, update_accounts};
+use kraft_state::{PendingRequest, apply_identity, apply_message, update_accounts, update_image};
 use smallvec::SmallVec;
 
 use super::{Analysis, events, violations};
@@ -91,11 +91,14 @@ impl Analysis {
         // 2. Compare them with the state before the message.
         checks::on_message(&Context::new(&facts, exchange, state), engine);
 
-        // 3. Update the state. Only a report needs the counts of produced and delivered records.
+        // 3. Update the state. Only a report needs the counts of delivered records, and the images of clusters.
         if engine.depth.prepares_report() {
             update_accounts::apply(&facts, state);
         }
         let info = apply_message(&facts, state);
+        if engine.depth.prepares_report() {
+            update_image::apply(&facts, state);
+        }
 
         // 4. Check the transitions that the update has listed, such as each fencing in a response with metadata records.
         if !state.transitions.is_empty() && engine.depth.checks_messages() {

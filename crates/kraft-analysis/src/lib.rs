@@ -53,7 +53,7 @@ use kraft_protocol::schema::messages::METADATA_REQUEST;
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, PduRef, TextSink, Timestamp};
 use kraft_protocol::views::View;
 use kraft_state::pdu::{identify, record_hosts};
-use kraft_state::{Occurrences, OutcomeTrace, State, may_be_sought_name};
+use kraft_state::{LoggedImage, Occurrences, OutcomeTrace, State, may_be_sought_name};
 
 use self::segment::CurrentSegment;
 
@@ -135,6 +135,12 @@ impl Analysis {
     #[doc(hidden)]
     pub const fn parts_for_tests(&mut self) -> (&mut State, &mut Engine) {
         (&mut self.state, &mut self.engine)
+    }
+
+    /// Takes over the state of a cluster that Kafka's own files show, in place of a capture. Its names must be those of
+    /// this analysis.
+    pub fn set_logged_image(&mut self, image: LoggedImage) {
+        self.state.set_logged_image(image);
     }
 
     /// Dissects one PDU in three steps: places it in its conversation, decodes its bytes onto `tape`, and applies the

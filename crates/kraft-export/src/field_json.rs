@@ -1,22 +1,22 @@
 //! Writes the header or the body of a message as JSON, directly from its tape. `kraft_protocol::encode` reads this form, so
 //! each byte that is not computed has a key, or is marked as hidden.
 
-use kraft_analysis::Analysis;
 use kraft_protocol::bytes::{FieldNode, FieldValue, TapeEvent, TapeNode, contains_hidden};
-use kraft_protocol::decode::ForwardedMessage;
 use kraft_protocol::decode::connect::batch_may_contain_secret;
 use kraft_protocol::decode::records::{CONTROL_VALUES, METADATA_RECORD, SET_ENTRY, batch_size};
+use kraft_protocol::decode::{ForwardedMessage, METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft_protocol::object_tree::field_name;
 use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{FieldContent, FieldType, FilterValue, header};
+use kraft_protocol::util::NameTable;
 use kraft_protocol::util::text::kafka_uuid;
 
 use super::json::{Base64, JsonWriter, lossy_text};
 
 /// Writes the fields of one message.
 pub(crate) struct FieldWriter<'a> {
-    /// It has the names of topics.
-    pub(crate) analysis: &'a Analysis,
+    /// The names of topic ids.
+    pub(crate) names: &'a NameTable,
     /// The message in an Envelope.
     pub(crate) forwarded: Option<ForwardedMessage>,
 }
@@ -49,9 +49,10 @@ impl<'a> FieldWriter<'a> {
             FilterValue::Uuid(id) if node.spec().names == ValueNames::TopicIds => {
                 self.write_field(node, json.key(name));
                 json.key("topic_name");
-                let write = |name: &[u8]| json.value(&lossy_text(name));
-                if self.analysis.read_topic_name(id, write).is_none() {
-                    json.value(&());
+                match self.names.topic_text(id) {
+                    Some(name) => json.value(&lossy_text(&name)),
+                    None if id == METADATA_TOPIC_ID => json.value(&lossy_text(METADATA_TOPIC)),
+                    None => json.value(&()),
                 }
             }
             _ => self.write_field(node, json.key(name)),

@@ -111,7 +111,7 @@ impl<'a> MessageLine<'a> {
     fn write_part(&self, is_wanted: impl Fn(u16) -> bool, json: &mut JsonWriter) {
         let mut parts = self.tape.nodes(self.pdu.captured).fields();
         let writer = FieldWriter {
-            analysis: self.analysis,
+            names: self.analysis.state().topic_names(),
             forwarded: self.dissection.inner,
         };
         match parts.find(|part| part.id.is_root() && is_wanted(part.id.message)) {

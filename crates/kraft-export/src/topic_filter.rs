@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::io;
 
+use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
+use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{Name, NameTable};
 use kraft_report::not_read::describe_unnamed_topics;
 use kraft_report::{Narrowing, NotRead, Scope};
@@ -29,6 +31,25 @@ impl TopicFilter {
     /// Whether a topic is selected by something that cannot be an id.
     pub fn has_names(&self) -> bool {
         self.wanted.iter().any(|(topic, _)| !may_be_id(topic))
+    }
+
+    /// Whether the metadata log is selected by its name or its id.
+    pub(crate) fn names_metadata_log(&self) -> bool {
+        let id = kafka_uuid(METADATA_TOPIC_ID);
+        let mut topics = self.wanted.iter();
+        topics.any(|(topic, _)| topic.as_bytes() == METADATA_TOPIC || *topic == *id)
+    }
+
+    /// A name or an id that has selected nothing so far.
+    pub fn first_unused(&self) -> Option<&str> {
+        let (topic, _) = self.wanted.iter().find(|(_, has_selected)| !has_selected)?;
+        Some(topic)
+    }
+
+    /// Whether a partition in Kafka's files is selected.
+    pub fn selects_stored(&mut self, name: Option<&str>, id: Option<&str>) -> bool {
+        let [by_name, by_id] = [name, id].map(|topic| topic.is_some_and(|topic| self.selects(topic.as_bytes())));
+        self.is_empty() || by_name || by_id
     }
 
     /// Whether the topic with this name or id is selected.

@@ -300,6 +300,56 @@ pub(crate) const COMMON_VIEWS: &[CommonView] = &[
         ],
         fields: &["Listeners|EndPoints", "Host", "Port"],
     },
+    // All that a broker or a controller registers.
+    CommonView {
+        name: "NodeRegistration",
+        members: &[
+            "BrokerRegistrationRequest",
+            "RegisterBrokerRecord",
+            "ControllerRegistrationRequest",
+            "RegisterControllerRecord",
+        ],
+        fields: &[
+            "IncarnationId",
+            "Listeners|EndPoints",
+            "Name",
+            "Host",
+            "Port",
+            "SecurityProtocol",
+            "Features",
+            "MinSupportedVersion",
+            "MaxSupportedVersion",
+            "Rack",
+            "LogDirs",
+        ],
+    },
+    // A response that describes the partitions of topics.
+    CommonView {
+        name: "TopicDescriptions",
+        members: &["MetadataResponse", "DescribeTopicPartitionsResponse"],
+        fields: &["Topics", "ErrorCode", "Name", "TopicId", "Partitions"],
+    },
+    // A partition with its leader and its replicas, or with the changes of these.
+    CommonView {
+        name: "PartitionPlacement",
+        members: &[
+            "MetadataResponse.Topics.Partitions",
+            "DescribeTopicPartitionsResponse.Topics.Partitions",
+            "PartitionRecord",
+            "PartitionChangeRecord",
+        ],
+        fields: &[
+            "PartitionIndex|PartitionId",
+            "ErrorCode",
+            "Leader|LeaderId",
+            "LeaderEpoch",
+            "Replicas|ReplicaNodes",
+            "Isr|IsrNodes",
+            "EligibleLeaderReplicas",
+            "AddingReplicas",
+            "Directories",
+        ],
+    },
     // A request that changes the voters (KIP-853).
     CommonView {
         name: "VoterChangeRequest",

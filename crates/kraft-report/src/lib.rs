@@ -36,7 +36,7 @@ pub use data::event::{Event, Importance};
 pub use data::file_frames::{FileFilter, FileFrame};
 pub use data::newer_versions::NewerVersion;
 pub use data::not_read::{NotRead, NotReadReason};
-pub use data::report::{CaptureSummary, HiddenEntries, Report, Verdict};
+pub use data::report::{CaptureSummary, HiddenEntries, LogPosition, Report, Verdict};
 pub use data::rule_name::RuleName;
 pub use data::timeline::{GroupLag, Interval, Lane, LaneSegment, LaneState, Timeline};
 pub use sections::menu::Submenu;

@@ -78,6 +78,9 @@ pub use model::group::members::GroupMember;
 pub use model::group::progress::{BackwardCommits, CommitTrend, CommittedOffset, GroupProgress, Restarts, Standstill};
 pub use model::group::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
 pub use model::ids::{ClusterKey, NodeId, ProcessId, QuorumNodeId};
+pub use model::image::logged::{LoggedBatch, LoggedImage};
+pub use model::image::node::RegisteredNode;
+pub use model::image::sequence::{BatchFate, LogSequence, SettledBatch};
 pub use model::latency::breakdown::{
     BreakdownKey, ConnectionRole, EncryptedBreakdown, LatencyBreakdown, PacketLoss, Phase, PhaseTimes, RequestStats,
     SlowRequests, TimedResponses,
@@ -106,6 +109,9 @@ pub use query::balance::{Balance, LedgerCounts};
 pub use query::capture::{CapturedPeers, LastTraffic, Senders};
 pub use query::consumer_lag::CurrentOffsets;
 pub use query::departed::ClientsAndGroups;
+pub use query::image::{
+    ClusterImage, DirectoryState, FeatureState, LogDirectory, NodeSupport, PartitionHealth, PartitionSummary,
+};
 pub use query::member_fetches::MemberFetches;
 pub use query::raft;
 pub use query::raft::LostLeader;
@@ -116,4 +122,6 @@ pub use query::unidentified::{
 pub use query::waits::Awaited;
 pub use state::{State, Transition};
 pub use update::group::SERVING_CODES;
-pub use update::{accounts as update_accounts, apply_identity, apply_message, latency as update_latency, pdu};
+pub use update::{
+    accounts as update_accounts, apply_identity, apply_message, image as update_image, latency as update_latency, pdu,
+};

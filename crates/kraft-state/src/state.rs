@@ -12,6 +12,7 @@ use crate::model::endpoint::EndpointState;
 use crate::model::evicted::Evicted;
 use crate::model::group::Groups;
 use crate::model::ids::NodeId;
+use crate::model::image::Images;
 use crate::model::latency::LatencyState;
 use crate::model::ledger::Ledger;
 use crate::model::partition::PartitionState;
@@ -47,6 +48,8 @@ pub struct State {
     pub ledger: Ledger,
     /// The brokers, the quorum and the metadata log.
     pub cluster: ClusterState,
+    /// The features, directories and partitions of each cluster.
+    pub images: Images,
     /// The latency breakdowns and request patterns of clients.
     pub latency: LatencyState,
     /// The changes in the other parts that the report lists as events.

@@ -30,6 +30,7 @@ mod typos;
 
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, Write};
+use std::mem::ManuallyDrop;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -61,7 +62,11 @@ pub fn main() -> ExitCode {
 
 fn run(action: Action) -> io::Result<ExitCode> {
     match action {
-        Action::Report(arguments) => print_and_check(&report::build(&arguments)?, &arguments),
+        Action::Report(arguments) => {
+            // The process ends now, which frees a large report faster.
+            let report = ManuallyDrop::new(report::build(&arguments)?);
+            print_and_check(&report, &arguments)
+        }
         Action::Records(arguments) => records::run(&arguments),
         Action::Messages(arguments) => export::run_messages(&arguments),
         Action::Baseline(arguments) => export::run_baseline(&arguments),
@@ -84,6 +89,7 @@ fn print_and_check(report: &Report, arguments: &ReportArguments) -> io::Result<E
 
     Ok(match arguments.options.check {
         Some(level) => check(report, level, &arguments.options.allow),
+        None if report.log_position.is_some() && !report.not_read.is_empty() => ExitCode::from(EXIT_INCOMPLETE),
         None => ExitCode::SUCCESS,
     })
 }
@@ -153,7 +159,7 @@ fn run_capture(_: CaptureArguments) -> io::Result<ExitCode> {
 
 fn print_report(report: &Report, arguments: &ReportArguments) -> io::Result<()> {
     let options = &arguments.options;
-    let mut out = BufWriter::new(io::stdout().lock());
+    let mut out = BufWriter::with_capacity(export::OUTPUT_BUFFER_SIZE, io::stdout().lock());
     if options.json && !options.table.is_empty() {
         report.write_tables_as_json(&options.table, &mut out)?;
     } else if options.json {
@@ -170,7 +176,8 @@ fn print_report(report: &Report, arguments: &ReportArguments) -> io::Result<()> 
         }
         // A script that filters the rows would not notice that a topic is missing, so warn on standard error, too.
         for entry in &report.not_read {
-            if entry.reason == NotReadReason::UnnamedTopics && !io::stdout().is_terminal() {
+            let hides_rows = entry.reason == NotReadReason::UnnamedTopics || report.log_position.is_some();
+            if hides_rows && !io::stdout().is_terminal() {
                 print_message(entry);
             }
         }

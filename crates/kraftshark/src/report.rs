@@ -11,16 +11,27 @@ use crate::files::{is_pipe, reader_of};
 use crate::messages::print_message;
 use crate::{pipe, progress};
 
-/// Reads the captures, and returns their report.
+/// Reads the captures, and returns their report. For a metadata log, it only has the tables.
 ///
 /// # Errors
 /// If a capture or the key log cannot be opened, or a name matches nothing.
 pub(crate) fn build(arguments: &ReportArguments) -> io::Result<Report> {
-    let mut reader = configure_reader(arguments)?.start()?;
+    let options = &arguments.options;
+    let reader = configure_reader(arguments)?;
+    if !options.table.is_empty() && reader.has_log_files()? {
+        let needs_capture = options.check.is_some() || arguments.follow;
+        if needs_capture || !options.names.client.is_empty() || !options.names.group.is_empty() {
+            let text = "Kafka's files get no verdict and have no clients, so --check, --follow, --client and --group need a capture";
+            return Err(io::Error::other(text));
+        }
+        return reader.log_tables(&options.table, &options.names.topic);
+    }
+
+    let mut reader = reader.start()?;
     progress::read_all(&mut reader, arguments);
     let was_interrupted = pipe::has_unread_input();
 
-    let narrowed = reader.narrowed_report(&arguments.options.names.to_narrowing());
+    let narrowed = reader.narrowed_report(&options.names.to_narrowing());
     // The name may be in the traffic that was not read.
     if narrowed.is_err() {
         for entry in reader.report().not_read {
@@ -46,6 +57,10 @@ fn configure_reader(arguments: &ReportArguments) -> io::Result<Reader<'static>> 
     }
     if options.names.to_narrowing() != Narrowing::default() {
         reader = reader.keep_departed();
+    }
+    let lists_partitions = |table: &String| matches!(table.as_str(), "partitions" | "directories" | "all");
+    if options.table.iter().any(lists_partitions) {
+        reader = reader.all_partitions();
     }
     if options.mask {
         reader = reader.mask();

@@ -1,4 +1,4 @@
-//! Reads the records of captures: as an iterator, or frame by frame.
+//! Reads the records of captures or of Kafka's files: as an iterator, or frame by frame.
 
 use std::io;
 use std::ops::Range;
@@ -8,9 +8,11 @@ use kraft_export::{Record, RecordExport, record_direction};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::Timestamp;
 use kraft_report::NotRead;
+use kraft_state::State;
 
 use super::outcome_search::OutcomeSearch;
 use super::transaction_search::TransactionSearch;
+use crate::log::LogRecords;
 use crate::stream::observer::PduObserver;
 use crate::stream::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
 
@@ -25,6 +27,11 @@ pub(crate) struct RecordObserver {
 impl PduObserver for RecordObserver {
     fn shows_topics(&self, dissection: &Dissection, pdu: &Pdu, analysis: &Analysis) -> bool {
         record_direction(dissection, pdu, analysis.state()).is_some()
+    }
+
+    fn topic_ids_in_records(&self, dissection: &Dissection, pdu: &Pdu, tape: &Tape) -> Vec<[u8; 16]> {
+        let fetch = self.export.log_fetch(dissection, pdu, tape);
+        fetch.map(|fetch| fetch.topic_ids()).unwrap_or_default()
     }
 
     fn select_time(&mut self, times: Range<Timestamp>) -> bool {
@@ -49,29 +56,55 @@ impl PduObserver for RecordObserver {
 ///
 /// Take all records after each step. The memory is then bounded, however long the captures are.
 pub struct RecordReader<'a> {
-    pipeline: Pipeline<'a, RecordObserver>,
+    source: RecordSource<'a>,
     is_finished: bool,
+}
+
+enum RecordSource<'a> {
+    Captures(Box<Pipeline<'a, RecordObserver>>),
+    Log(Box<LogRecords>),
 }
 
 impl<'a> RecordReader<'a> {
     pub(crate) fn new(pipeline: Pipeline<'a, RecordObserver>) -> RecordReader<'a> {
         RecordReader {
-            pipeline,
+            source: RecordSource::Captures(Box::new(pipeline)),
             is_finished: false,
         }
     }
 
-    /// Reads the next frame. At the end of the captures, it calls [`finish`](RecordReader::finish).
+    pub(crate) fn of_log(log: LogRecords) -> RecordReader<'a> {
+        RecordReader {
+            source: RecordSource::Log(Box::new(log)),
+            is_finished: false,
+        }
+    }
+
+    /// The export, and the state that it reads.
+    fn export(&mut self) -> (&mut RecordExport, &State) {
+        match &mut self.source {
+            RecordSource::Captures(pipeline) => {
+                let sink = &mut pipeline.processor.sink;
+                (&mut sink.observer.export, sink.analysis.state())
+            }
+            RecordSource::Log(log) => (&mut log.export, &log.state),
+        }
+    }
+
+    /// Reads the next frame, or the next batch of Kafka's files. At the end, it calls [`finish`](RecordReader::finish).
     pub fn step(&mut self) -> ReadStep {
         if self.is_finished {
             return ReadStep::End;
         }
-        let step = self.pipeline.step();
+        let step = match &mut self.source {
+            RecordSource::Captures(pipeline) => pipeline.step(),
+            RecordSource::Log(log) => log.step().map_or(ReadStep::End, ReadStep::Frame),
+        };
         match step {
             ReadStep::Frame(_) => {}
             ReadStep::WouldBlock => {
-                let sink = &mut self.pipeline.processor.sink;
-                sink.observer.export.on_idle(sink.analysis.state());
+                let (export, state) = self.export();
+                export.on_idle(state);
             }
             ReadStep::End => self.finish(),
         }
@@ -84,19 +117,25 @@ impl<'a> RecordReader<'a> {
             return;
         }
         self.is_finished = true;
-        self.pipeline.processor.finish();
-        let sink = &mut self.pipeline.processor.sink;
-        sink.observer.export.finish(sink.analysis.state());
+        if let RecordSource::Captures(pipeline) = &mut self.source {
+            pipeline.processor.finish();
+        }
+        let (export, state) = self.export();
+        export.finish(state);
     }
 
     /// Takes the next record whose outcome is known. Returns `None` if that needs another step.
     pub fn next_record(&mut self) -> Option<Record> {
-        self.pipeline.processor.sink.observer.export.next_record()
+        let (export, state) = self.export();
+        export.next_record(state)
     }
 
     /// Whether [`next_record`](RecordReader::next_record) may return a record without another step.
     pub fn has_records(&self) -> bool {
-        self.pipeline.processor.sink.observer.export.has_records()
+        match &self.source {
+            RecordSource::Captures(pipeline) => pipeline.processor.sink.observer.export.has_records(),
+            RecordSource::Log(log) => log.export.has_records(),
+        }
     }
 
     /// Takes all records whose outcome is known, writes them like [`Record::write_json`] or as a
@@ -105,21 +144,30 @@ impl<'a> RecordReader<'a> {
     /// # Errors
     /// If `out` cannot be written.
     pub fn write_records(&mut self, out: &mut impl io::Write) -> io::Result<u64> {
-        self.pipeline.processor.sink.observer.export.write_records(out)
+        let (export, state) = self.export();
+        export.write_records(state, out)
     }
 
     /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
     pub fn progress(&self) -> (u64, Option<u64>) {
-        self.pipeline.progress()
+        match &self.source {
+            RecordSource::Captures(pipeline) => pipeline.progress(),
+            RecordSource::Log(log) => log.progress(),
+        }
     }
 
-    /// The parts of the captures that may have records, but could not be read. The list is complete after the last
+    /// The parts of the input that may have records, but could not be read. The list is complete after the last
     /// record was taken.
     pub fn not_read(&self) -> Vec<NotRead> {
-        let sink = &self.pipeline.processor.sink;
-        sink.observer
-            .export
-            .not_read(self.pipeline.not_read(), sink.analysis.state())
+        match &self.source {
+            RecordSource::Captures(pipeline) => {
+                let sink = &pipeline.processor.sink;
+                sink.observer
+                    .export
+                    .not_read(pipeline.not_read(), sink.analysis.state())
+            }
+            RecordSource::Log(log) => log.not_read(),
+        }
     }
 
     /// Checks the names that were given to [`Reader::client`](crate::Reader::client) and
@@ -129,8 +177,12 @@ impl<'a> RecordReader<'a> {
     /// [`io::ErrorKind::InvalidInput`] if the captures have no packet in that time or no such client, or were read completely
     /// and have no such topic. Another kind if they could not be read again for the outcomes of records.
     pub fn require_known_names(&self) -> io::Result<()> {
-        self.pipeline.times.require_packets()?;
-        let sink = &self.pipeline.processor.sink;
+        self.require_packets()?;
+        // The names for Kafka's files were checked at the start.
+        let RecordSource::Captures(pipeline) = &self.source else {
+            return Ok(());
+        };
+        let sink = &pipeline.processor.sink;
         if let Some(error) = sink
             .observer
             .outcomes
@@ -144,6 +196,13 @@ impl<'a> RecordReader<'a> {
         let filter = &sink.observer.export.filter;
         filter.clients.require_known(sink.analysis.state())?;
         filter.topics.require_known(&self.not_read(), sink.analysis.state())
+    }
+
+    fn require_packets(&self) -> io::Result<()> {
+        match &self.source {
+            RecordSource::Captures(pipeline) => pipeline.times.require_packets(),
+            RecordSource::Log(_) => Ok(()),
+        }
     }
 
     /// Reads until there is a record. Returns `None` after the last one.
@@ -179,7 +238,7 @@ impl<'a> Records<'a> {
     pub(crate) fn new(mut reader: RecordReader<'a>, allows_incomplete: bool) -> io::Result<Records<'a>> {
         let first = reader.read_record();
         if first.is_none() {
-            reader.pipeline.times.require_packets()?;
+            reader.require_packets()?;
         }
         if first.is_none() && !allows_incomplete {
             require_complete(&reader.not_read())?;

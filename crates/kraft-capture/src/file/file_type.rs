@@ -1,5 +1,7 @@
 //! Recognizes the compression of a capture file, and says what to do with a file that is no capture.
 
+use kraft_protocol::decode::records::starts_like_batch;
+
 /// The number of bytes at the start of a file that tell its type.
 pub(crate) const SIGNATURE_LENGTH: usize = TAR_MAGIC_AT + TAR_MAGIC.len();
 
@@ -45,6 +47,14 @@ impl Compression {
     }
 }
 
+/// Whether bytes begin with the magic number of pcap or pcapng.
+pub(crate) const fn starts_like_capture(start: &[u8]) -> bool {
+    matches!(
+        start,
+        [0xd4, 0xc3, 0xb2, 0xa1, ..] | [0xa1, 0xb2, ..] | [0x4d, 0x3c, 0xb2, 0xa1, ..] | [b'\n', b'\r', b'\r', ..]
+    )
+}
+
 /// Explains why a file could not be opened. `start` has its first bytes, after they were decompressed.
 pub(crate) fn explain_unreadable(start: &[u8], compression: Option<Compression>) -> String {
     let is_type = |(magic, ..): &(&[u8], &str, &str)| start.starts_with(magic);
@@ -62,10 +72,11 @@ pub(crate) fn explain_unreadable(start: &[u8], compression: Option<Compression>)
             "it is text in UTF-16. The operator > of Windows PowerShell converts a capture to that, which destroys it. \
              Capture again from cmd.exe or PowerShell 7.4, or let tcpdump write the file"
         }
-        (
-            [0xd4, 0xc3, 0xb2, 0xa1, ..] | [0xa1, 0xb2, ..] | [0x4d, 0x3c, 0xb2, 0xa1, ..] | [b'\n', b'\r', b'\r', ..],
-            _,
-        ) => "the file header is truncated or corrupt",
+        _ if starts_like_capture(start) => "the file header is truncated or corrupt",
+        _ if starts_like_batch(start) => {
+            "it is a log segment or a snapshot of Kafka. kraftshark records reads it as a plain file, and not from a pipe, \
+             compressed, or beside a capture"
+        }
         (_, Some(Compression::Zstd)) => {
             "it is compressed with zstd, and is truncated or corrupt, needs a very large window, or has no capture inside. \
              Try: zstdcat --long=31 FILE | kraftshark -"

@@ -1,7 +1,7 @@
 //! The packets of capture files, merged by time.
 
 pub(crate) mod capture_file;
-mod file_type;
+pub(crate) mod file_type;
 pub(crate) mod merge;
 pub(crate) mod origins;
 pub(crate) mod packet;

@@ -14,6 +14,8 @@ use super::time_bound::{MAX_UNZONED_DISTANCE, TimeBound, resolve_in_stream};
 /// How much later than a selected packet another one may be that precedes it in the capture.
 const MAX_DISORDER: TimeDelta = TimeDelta::from_secs(1);
 
+const UTC_ADVICE: &str = "These times are in UTC; for another zone, add its offset, as in 13:04+01:00";
+
 /// The start and the end of the selected time. The default selects all.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct TimeBounds {
@@ -61,6 +63,49 @@ impl TimeBounds {
         self.until = until.map(TimeBound::At);
         Ok(())
     }
+
+    /// The selected time in Kafka's files; `None` for all. `span` finds the times of their first and their last record.
+    ///
+    /// # Errors
+    /// If a bound seems to be a local time.
+    pub(crate) fn in_log(
+        self,
+        span: impl FnOnce() -> Option<RangeInclusive<Timestamp>>,
+    ) -> io::Result<Option<Range<Timestamp>>> {
+        if self.iter().next().is_none() {
+            return Ok(None);
+        }
+        let is_absolute = self.iter().all(|bound| matches!(bound, TimeBound::At(_)));
+        let span = if is_absolute { None } else { span() };
+        let (start, end) = span.map_or((Timestamp(0), Timestamp(0)), RangeInclusive::into_inner);
+        let resolve = |bound: TimeBound, from: Timestamp| {
+            let time = bound.resolve(
+                if matches!(bound, TimeBound::AfterStart(_)) {
+                    start
+                } else {
+                    from
+                },
+                end,
+            );
+            if !is_local_time(bound, time, start..=end) {
+                return Ok(time);
+            }
+            let [time, start, end] = [time, start, end].map(describe_time);
+            let text = format!("The time {time} is outside of the log, which runs from {start} to {end}. {UTC_ADVICE}");
+            Err(io::Error::new(io::ErrorKind::InvalidInput, text))
+        };
+        let since = self.since.map_or(Ok(Timestamp::MIN), |bound| resolve(bound, start))?;
+        let until = self
+            .until
+            .map_or(Ok(Timestamp::MAX), |bound| resolve(bound, since.max(start)))?;
+        Ok(Some(since..until))
+    }
+}
+
+/// Whether a bound that means `time` is probably a local time, because it is far from all the times in the input.
+fn is_local_time(bound: TimeBound, time: Timestamp, span: RangeInclusive<Timestamp>) -> bool {
+    let distance = (*span.start() - time).max(time - *span.end());
+    distance > MAX_UNZONED_DISTANCE && matches!(bound, TimeBound::UnzonedTimeOfDay(_))
 }
 
 /// Reads the times of the packets in files, as far as the bounds depend on them.
@@ -82,8 +127,7 @@ impl TimeScan {
         };
         self.read_until(bound.needed_end(from));
         let time = bound.resolve(from, self.end);
-        let distance = (self.start - time).max(time - self.end);
-        if distance <= MAX_UNZONED_DISTANCE || !matches!(bound, TimeBound::UnzonedTimeOfDay(_)) {
+        if !is_local_time(bound, time, self.start..=self.end) {
             return Ok(time);
         }
         self.read_until(Timestamp::MAX);
@@ -201,12 +245,10 @@ impl TimeSelection {
 
 fn describe_capture(start: Timestamp, end: Timestamp) -> String {
     let [start, end] = [start, end].map(describe_time);
-    format!(
-        "The capture runs from {start} to {end}. These times are in UTC; for another zone, add its offset, as in 13:04+01:00"
-    )
+    format!("The capture runs from {start} to {end}. {UTC_ADVICE}")
 }
 
-fn describe_time(time: Timestamp) -> String {
+pub(crate) fn describe_time(time: Timestamp) -> String {
     let time = time.date_time();
     let (hour, minute, second, milli) = time.to_hms_milli();
     format!("{} {hour:02}:{minute:02}:{second:02}.{milli:03}", time.date())

@@ -53,14 +53,14 @@ impl NameLookahead {
         self.search.is_some() || self.warning.is_some()
     }
 
-    /// Looks for the names of the topic ids in a PDU that is about to be exported.
-    pub(crate) fn name_topics(&mut self, pdu: &Pdu, tape: &Tape, analysis: &mut Analysis) {
+    /// Looks for the names of the topic ids in a PDU that is about to be exported, and of those `in_records`.
+    pub(crate) fn name_topics(&mut self, pdu: &Pdu, tape: &Tape, in_records: Vec<[u8; 16]>, analysis: &mut Analysis) {
         let frame = pdu.frame.frame;
         // From here on, the export knows more than the search.
         if self.paused_at.take_if(|last| *last < frame).is_some() {
             analysis.set_names_ahead(None);
         }
-        for id in topic_ids(pdu, tape) {
+        for id in topic_ids(pdu, tape).chain(in_records) {
             // A later message also overrules a name that the user has listed.
             if id == METADATA_TOPIC_ID || analysis.state().topic_names().topic_name(id).is_some() {
                 continue;

@@ -32,6 +32,11 @@ pub trait PduObserver {
         false
     }
 
+    /// The topic ids inside the records of a PDU that this observer shows.
+    fn topic_ids_in_records(&self, _: &Dissection, _: &Pdu, _: &Tape) -> Vec<[u8; 16]> {
+        Vec::new()
+    }
+
     /// Whether the analysis may evict departed clients and empty groups. An observer that allows this has to report the
     /// evictions.
     fn evicts_departed(&self) -> bool {

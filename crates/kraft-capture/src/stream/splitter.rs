@@ -200,8 +200,11 @@ impl PduSplitter<'_, '_> {
             Some(listener) => analysis.dissect_keeping(&pdu, tape, listener.decompressed()),
             None => analysis.dissect(&pdu, Pass::First, tape),
         };
-        if lookahead.is_active() && observer.shows_topics(&dissection, &pdu, analysis) {
-            lookahead.name_topics(&pdu, tape, analysis);
+        if lookahead.is_active() {
+            let in_records = observer.topic_ids_in_records(&dissection, &pdu, tape);
+            if !in_records.is_empty() || observer.shows_topics(&dissection, &pdu, analysis) {
+                lookahead.name_topics(&pdu, tape, in_records, analysis);
+            }
         }
         if let Some(listener) = observer.byte_listener() {
             listener.on_bytes(place, StreamBytes::Pdu(&dissection, &pdu, tape));

@@ -37,6 +37,11 @@ impl RecordFilter {
         may_have_outcome && self.direction.is_none_or(|wanted| wanted == direction)
     }
 
+    /// Whether the records of the metadata log can pass. They have no key and no header, and nobody produces them.
+    pub(super) fn admits_metadata(&self) -> bool {
+        self.has_direction(RecordDirection::Fetch) && self.keys.is_empty() && self.headers.is_empty()
+    }
+
     /// Whether a message at this time is exported.
     pub(crate) fn has_time(&self, time: Timestamp) -> bool {
         self.times.as_ref().is_none_or(|times| times.contains(&time))

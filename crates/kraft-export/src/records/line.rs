@@ -60,16 +60,34 @@ impl LineWriter {
         decoder: &mut DatumExport,
         out: &mut dyn io::Write,
     ) -> io::Result<()> {
+        self.write_with(record, transfer.pdu, out, |mut json| {
+            if !may_have_schema(record) {
+                return Ok(add_trees(record, &mut json)?);
+            }
+            add_decoded(record, decoder, &mut transfer.discard_budget, json);
+            Ok(())
+        })
+    }
+
+    /// Writes the line of a record, for which `add_content` adds what is decoded. Records with the same `origin` are from the
+    /// same message or batch.
+    ///
+    /// # Errors
+    /// If `out` cannot be written.
+    #[inline]
+    pub(super) fn write_with(
+        &mut self,
+        record: &Record,
+        origin: PduId,
+        out: &mut dyn io::Write,
+        add_content: impl FnOnce(&mut JsonWriter) -> io::Result<()>,
+    ) -> io::Result<()> {
         let mut json = JsonWriter::new(out, &mut self.buffer);
         json.raw(b"{");
         add_kcat_keys(record, &mut &mut json)?;
-        if may_have_schema(record) {
-            add_decoded(record, decoder, &mut transfer.discard_budget, &mut json);
-        } else {
-            add_trees(record, &mut &mut json)?;
-        }
+        add_content(&mut json)?;
         add_sizes(record, &mut &mut json)?;
-        let origin_of = Some((transfer.pdu, record.status, record.outcome));
+        let origin_of = Some((origin, record.status, record.outcome));
         if self.origin_of == origin_of {
             json.raw(&self.origin);
         } else {
@@ -127,7 +145,11 @@ fn add_kcat_keys<S: SerializeStruct>(record: &Record, object: &mut S) -> Result<
     if let Some(id) = &record.topic_id {
         object.serialize_field("topic_id", id)?;
     }
-    object.serialize_field("partition", &record.partition)?;
+    if record.file.is_some() && record.partition < 0 {
+        object.serialize_field("partition", &())?;
+    } else {
+        object.serialize_field("partition", &record.partition)?;
+    }
     object.serialize_field("offset", &record.offset)?;
     if let Some((timestamp_type, millis)) = record.timestamp {
         let name = match timestamp_type {
@@ -157,15 +179,22 @@ fn add_sizes<S: SerializeStruct>(record: &Record, object: &mut S) -> Result<(), 
 
 /// Adds the keys that say who has sent or received the record, and with which result.
 fn add_origin<S: SerializeStruct>(record: &Record, object: &mut S) -> Result<(), S::Error> {
-    let direction = match record.direction {
-        RecordDirection::Produce => "produce",
-        RecordDirection::Fetch => "fetch",
-    };
-    object.serialize_field("direction", direction)?;
-    object.serialize_field("frame", &record.frame)?;
-    object.serialize_field("time", &record.time)?;
-    object.serialize_field("client_id", &record.client_id)?;
-    object.serialize_field("client_address", &Address(record.client_address))?;
+    if let Some(place) = &record.file {
+        object.serialize_field("file", &place.path.to_string_lossy())?;
+        object.serialize_field("position", &place.position)?;
+    } else {
+        let direction = match record.direction {
+            RecordDirection::Produce => "produce",
+            RecordDirection::Fetch => "fetch",
+        };
+        object.serialize_field("direction", direction)?;
+        object.serialize_field("frame", &record.frame)?;
+        object.serialize_field("time", &record.time)?;
+        object.serialize_field("client_id", &record.client_id)?;
+        object.serialize_field("client_address", &Address(record.client_address))?;
+    }
+    add_if_any("cluster", record.cluster.as_ref(), object)?;
+    add_if_any("leader_epoch", record.leader_epoch.as_ref(), object)?;
     if let Some(id) = &record.transactional_id {
         object.serialize_field("transactional_id", id)?;
     }
@@ -232,12 +261,12 @@ impl Serialize for Base64Headers<'_> {
 }
 
 /// The keys under which a record's key or value may appear.
-struct JsonKeys {
+pub(super) struct JsonKeys {
     text: &'static str,
     base64: &'static str,
     hidden: &'static str,
-    decoded: &'static str,
-    type_name: &'static str,
+    pub(super) decoded: &'static str,
+    pub(super) type_name: &'static str,
     fields: &'static str,
 }
 
@@ -252,7 +281,7 @@ const KEY: JsonKeys = JsonKeys {
     fields: "key_fields",
 };
 
-const PAYLOAD: JsonKeys = JsonKeys {
+pub(super) const PAYLOAD: JsonKeys = JsonKeys {
     text: "payload",
     base64: "payload_base64",
     hidden: "payload_hidden",

@@ -6,8 +6,8 @@ use std::io;
 use data_encoding::HEXLOWER;
 use kraft_datum::Content;
 use kraft_protocol::object_tree::Value;
-use kraft_protocol::util::TimeDelta;
 use kraft_protocol::util::text::{as_printable_text, truncate_utf8, write_number, write_text};
+use kraft_protocol::util::{TimeDelta, Timestamp};
 use kraft_report::format_duration;
 use kraft_state::RecordOutcome;
 use serde::Serialize;
@@ -56,7 +56,12 @@ impl ListWriter {
         self.line.clear();
         self.column = 0;
         self.cell_start = 0;
-        self.add_origin(record).map_err(io::Error::other)?;
+        if record.file.is_some() {
+            self.add_timestamp(record);
+        } else {
+            self.add_origin(record).map_err(io::Error::other)?;
+        }
+        self.add_partition(record);
         self.add_result(record, delay).map_err(io::Error::other)?;
 
         self.line.push_str("key ");
@@ -68,7 +73,14 @@ impl ListWriter {
         out.write_all(self.line.as_bytes())
     }
 
-    /// Adds the frame and its time, the client, the direction and the partition.
+    /// Adds the timestamp of a record from a file, which has no client and no direction.
+    fn add_timestamp(&mut self, record: &Record) {
+        write_timestamp(record, &mut self.line);
+        self.end_cell();
+        self.column += 2;
+    }
+
+    /// Adds the frame and its time, the client and the direction.
     fn add_origin(&mut self, record: &Record) -> fmt::Result {
         let (hour, minute, second, milli) = record.time.date_time().to_hms_milli();
         let frame = record.frame;
@@ -84,13 +96,19 @@ impl ListWriter {
             RecordDirection::Fetch => "fetch  ",
         });
         self.end_cell();
+        Ok(())
+    }
 
+    fn add_partition(&mut self, record: &Record) {
         let topic = record.topic.as_deref().or(record.topic_id.as_deref());
         write_text(topic.unwrap_or_default().as_bytes(), &mut self.line);
-        self.line.push('-');
-        write_number(record.partition, &mut self.line);
+        if record.file.is_none() || record.partition >= 0 {
+            self.line.push('-');
+            write_number(record.partition, &mut self.line);
+        } else if topic.is_none() {
+            self.line.push('-');
+        }
         self.end_cell();
-        Ok(())
     }
 
     /// Adds the offset, the size, the outcome and the delay.
@@ -109,7 +127,9 @@ impl ListWriter {
 
         match (record.status, record.transaction) {
             (RecordStatus::Ok, Some(outcome)) => write!(self.line, "{outcome}")?,
-            (RecordStatus::Ok, None) if record.transactional_id.is_some() => self.line.push_str("in transaction"),
+            (RecordStatus::Ok, None) if record.transactional_id.is_some() || record.is_transactional => {
+                self.line.push_str("in transaction");
+            }
             (status @ RecordStatus::Unacknowledged, Some(outcome)) => write!(self.line, "{status}, {outcome}")?,
             (status, _) => write!(self.line, "{status}")?,
         }
@@ -121,6 +141,10 @@ impl ListWriter {
         }
         self.end_cell();
 
+        if record.file.is_some() {
+            self.column += 1;
+            return Ok(());
+        }
         match delay {
             // The clocks of merged captures may differ.
             Some(delay) if delay < TimeDelta::ZERO => self.line.push_str(&format_duration(delay.as_secs_f64())),
@@ -145,6 +169,34 @@ impl ListWriter {
         self.column += 1;
         self.cell_start = self.line.len();
     }
+}
+
+/// Appends the date and the time of a record in UTC, or a dash if it has none.
+pub(super) fn write_timestamp(record: &Record, out: &mut String) {
+    let Some((_, millis)) = record.timestamp else {
+        out.push('-');
+        return;
+    };
+    let time = Timestamp::from_millis(millis).date_time();
+    let (year, month, day) = time.to_calendar_date();
+    let (hour, minute, second, milli) = time.to_hms_milli();
+    // This takes a fraction of the time of `write!` with padding.
+    write_number(year, out);
+    let mut text = *b"-00-00 00:00:00.000";
+    let hundredths = (milli / 10) as u8;
+    for (at, number) in [
+        (1, month.into()),
+        (4, day),
+        (7, hour),
+        (10, minute),
+        (13, second),
+        (16, hundredths),
+    ] {
+        text[at] += number / 10;
+        text[at + 1] += number % 10;
+    }
+    text[18] += (milli % 10) as u8;
+    out.push_str(str::from_utf8(&text).expect("digits are ASCII"));
 }
 
 /// Appends the start of a key or value: decoded if that is possible, or else as text or in hex.

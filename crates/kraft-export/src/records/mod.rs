@@ -11,6 +11,9 @@
 //! outcome of transactions, and unread.rs counts what cannot be exported. For `--list`, time_order.rs comes before the queue,
 //! and list.rs writes the lines, with the delays of first_sends.rs.
 //!
+//! stored.rs brings in the batches of Kafka's files. Those of the metadata log take another way: metadata_log.rs passes each on
+//! once, metadata_transactions.rs holds it until its transaction ends, and metadata_line.rs writes the lines.
+//!
 //! Batches stay as they are on the wire until their records are asked for, so a compressed one takes no more memory. reserve.rs
 //! bounds what is decompressed in vain.
 
@@ -21,11 +24,16 @@ pub(crate) mod filter;
 mod first_sends;
 mod line;
 mod list;
+mod metadata_line;
+mod metadata_log;
+mod metadata_transactions;
+mod places;
 pub(crate) mod plain;
 mod queue;
 pub(crate) mod record;
 mod reserve;
 mod search;
+pub(crate) mod stored;
 mod time_order;
 pub(crate) mod transactions;
 pub(crate) mod transfer;

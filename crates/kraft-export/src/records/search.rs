@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use foldhash::HashSet;
 use kraft_protocol::object_tree::Value;
+use kraft_protocol::util::Timestamp;
 use kraft_state::RecordOutcome;
 use serde_json::Value as Json;
 
@@ -26,6 +28,8 @@ pub(super) struct RecordSearch {
     key_type: Option<PlainType>,
     /// The values for each name.
     headers: BTreeMap<String, Vec<Vec<u8>>>,
+    /// The timestamps of the records from files; `None` for all. In a capture, the time of the message decides.
+    pub(super) times: Option<Range<Timestamp>>,
 }
 
 impl RecordSearch {
@@ -76,7 +80,11 @@ impl RecordSearch {
     #[inline]
     pub(super) fn selects(&self, record: &Record, decoder: &mut DatumExport, budget: &mut DiscardBudget) -> bool {
         let wants_any_key = self.keys.is_empty() && self.decoded_keys.is_empty() && !self.wants_null_key;
-        self.has_outcome(record) && self.has_headers(record) && (wants_any_key || self.has_key(record, decoder, budget))
+        let is_in_time = self.times.as_ref().is_none_or(|times| times.contains(&record.time));
+        is_in_time
+            && self.has_outcome(record)
+            && self.has_headers(record)
+            && (wants_any_key || self.has_key(record, decoder, budget))
     }
 
     fn has_outcome(&self, record: &Record) -> bool {

@@ -15,10 +15,10 @@ use kraft_protocol::util::{ConnectionId, Name, NameKind, PduId, Timestamp};
 use kraft_protocol::views::{ProduceRequest, View};
 use kraft_state::facts::produce::expects_response;
 use kraft_state::facts::{Acknowledgment, PartitionEntry, PartitionKey, read_partitions};
-use kraft_state::{OutcomeTrace, RequestPlace, State, TracedRecords};
+use kraft_state::{ClusterKey, OutcomeTrace, RequestPlace, State, TracedRecords};
 
 use super::datum::DiscardBudget;
-use super::record::{RecordDirection, TransactionOutcome};
+use super::record::{FilePlace, RecordDirection, TransactionOutcome};
 use super::transactions::TransactionalWrite;
 use crate::topic_filter::TopicFilter;
 
@@ -38,10 +38,10 @@ pub struct Transfer {
     /// The transactional id in a Produce request.
     pub(super) transactional_id: Option<String>,
     /// `None` unless this is a Produce request in a transaction.
-    write: Option<TransactionalWrite>,
+    pub(super) write: Option<TransactionalWrite>,
     pub(super) transaction: Option<TransactionOutcome>,
     /// `None` unless this is a Produce request.
-    place: Option<RequestPlace>,
+    pub(super) place: Option<RequestPlace>,
     /// False if the records are not exported, and only read for the delays of others.
     pub(super) is_selected: bool,
     pub(super) broker: Option<i32>,
@@ -60,6 +60,21 @@ pub struct Transfer {
     pub(super) discard_budget: DiscardBudget,
     /// Whether records are missing because of a limit.
     pub(super) is_limited: bool,
+    /// Where the batches are from, if that is not a message of a client.
+    pub(super) source: Option<Box<OtherSource>>,
+}
+
+/// The origin of batches that no client has produced or consumed.
+#[derive(Debug)]
+pub(super) enum OtherSource {
+    /// One of Kafka's files, with whether the batch belongs to a transaction.
+    File(FilePlace, bool),
+    /// A response with the metadata log.
+    Quorum {
+        cluster: ClusterKey,
+        high_watermark: i64,
+        leader_epoch: i32,
+    },
 }
 
 /// The topic of one or more partitions in a message.
@@ -84,7 +99,7 @@ pub(super) struct PartitionBatches {
     pub(super) bytes: Vec<u8>,
     pub(super) delivery: Delivery,
     /// The byte offset of the partition in its message.
-    at: u32,
+    pub(super) at: u32,
     /// The records whose final outcome is not that of their response, each run with the index of its first record. `None` if the
     /// final outcomes are not known.
     pub(super) traced: Option<Vec<(u32, TracedRecords)>>,
@@ -167,6 +182,7 @@ impl RecordMessage<'_> {
             budget: WorkBudget::of_message(self.pdu.captured.len()),
             discard_budget: DiscardBudget::of_message(self.pdu.captured.len()),
             is_limited: false,
+            source: None,
         };
         let entries = read_partitions(self.body);
         for of_topic in entries.chunk_by(|first, second| first.topic.at == second.topic.at) {

@@ -9,6 +9,7 @@ use kraft_report::not_read::{MESSAGES, describe_oversized_messages, describe_und
 use kraft_state::{Sightings, State, count_sighting};
 
 use super::filter::RecordFilter;
+use super::places::Places;
 use super::transfer::Transfer;
 
 /// Everything that an export lacks, apart from the defects of the capture.
@@ -20,7 +21,9 @@ pub(super) struct UnreadRecords {
     /// The Produce requests that could not wait for their responses.
     pub(super) given_up: Option<Sightings>,
 
-    malformed_batches: Option<Sightings>,
+    pub(super) malformed_batches: Option<Sightings>,
+    /// The records of the metadata log whose fields are unknown.
+    pub(super) metadata_records: Option<Sightings>,
     oversized_messages: Option<Sightings>,
     /// The placeholders of the topic ids that the filter has rejected without knowing their names.
     pub(super) skipped_ids: BTreeSet<Name>,
@@ -41,8 +44,17 @@ impl UnreadRecords {
     }
 
     /// An entry for each kind of thing that is missing.
-    pub(super) fn describe(&self, filter: &RecordFilter, state: &State) -> Vec<NotRead> {
+    pub(super) fn describe(&self, filter: &RecordFilter, places: Places, state: &State) -> Vec<NotRead> {
         const OPEN_FRAME: &str = "Open that frame in Wireshark to see why";
+        const BATCHES: [&str; 2] = ["A record batch", "record batches"];
+
+        let (ask_why, oversized) = if places.0.is_empty() {
+            (OPEN_FRAME, describe_oversized_messages(self.oversized_messages))
+        } else {
+            let what = "exceeded the limits of decompression, so records are missing";
+            let oversized = places.describe(self.oversized_messages, BATCHES, what, "Use kafka-dump-log.sh");
+            ("To see why: kraftshark decode FILE", oversized)
+        };
         let entries = [
             describe_undecoded(
                 self.messages,
@@ -50,11 +62,17 @@ impl UnreadRecords {
                 "could not be decoded completely, so records may be missing",
                 OPEN_FRAME,
             ),
-            describe_undecoded(
+            places.describe(
                 self.malformed_batches,
-                ["A record batch", "record batches"],
+                BATCHES,
                 "could not be decoded, so records are missing",
-                OPEN_FRAME,
+                ask_why,
+            ),
+            places.describe(
+                self.metadata_records,
+                ["A metadata record", "metadata records"],
+                "could not be decoded, and may be newer than this release",
+                ask_why,
             ),
             describe_undecoded(
                 self.given_up,
@@ -62,7 +80,7 @@ impl UnreadRecords {
                 "could not wait for a response, because 1.5 GB of them were waiting. Such records are shown as unacknowledged",
                 "Select fewer topics or clients",
             ),
-            describe_oversized_messages(self.oversized_messages),
+            oversized,
             filter.topics.describe_skipped(&self.skipped_ids, state.topic_names()),
         ];
         entries.into_iter().flatten().collect()

@@ -8,6 +8,7 @@ pub mod crc;
 mod echoed_secrets;
 mod find_coordinator;
 mod json;
+mod log_record;
 mod message;
 mod nested;
 mod newer;
@@ -25,6 +26,7 @@ pub use coordinator::CoordinatorDecoder;
 pub use echoed_secrets::EchoedSecrets;
 pub use find_coordinator::requested_keys;
 pub use json::JsonShape;
+pub use log_record::{DecodedLogRecord, decode_log_record, is_metadata_batch, log_record_type, visit_log_records};
 pub use message::{
     CONSUMER_PROTOCOL_TYPE, METADATA_TOPIC, METADATA_TOPIC_ID, add_undecoded, check_batches, decode,
     decode_with_context,

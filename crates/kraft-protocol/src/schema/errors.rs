@@ -62,7 +62,7 @@ pub fn error_codes<'a>(
 }
 
 /// Errors to which clients react differently in some APIs: the error code, the reaction, and the API keys.
-const REACTION_OVERRIDES: [(i64, ClientReaction, &[i16]); 15] = [
+const REACTION_OVERRIDES: [(i64, ClientReaction, &[i16]); 16] = [
     // This is how the first JoinGroup gets its member id, and how a heartbeat announces a rebalance.
     (
         code("MEMBER_ID_REQUIRED"),
@@ -135,6 +135,12 @@ const REACTION_OVERRIDES: [(i64, ClientReaction, &[i16]); 15] = [
             ELECT_LEADERS_REQUEST.key,
             OFFSET_DELETE_REQUEST.key,
         ],
+    ),
+    // This describes a directory that has failed, which stays so until its broker restarts.
+    (
+        code("KAFKA_STORAGE_ERROR"),
+        ClientReaction::Fatal,
+        &[DESCRIBE_LOG_DIRS_REQUEST.key],
     ),
     // This is how a follower learns the log start offset.
     (

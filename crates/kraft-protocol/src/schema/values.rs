@@ -294,6 +294,19 @@ pub(crate) fn acl_operations(set: i64) -> impl Iterator<Item = &'static str> {
         .map(|(_, name)| *name)
 }
 
+/// The directory id of a replica whose directory has failed, if its broker does not know which one it was (KIP-858).
+pub const LOST_DIRECTORY: [u8; 16] = 2u128.to_be_bytes();
+
+/// The meaning of a reserved directory id (Kafka's `DirectoryId`); `None` for the id of a real directory.
+pub const fn directory_name(id: [u8; 16]) -> Option<&'static str> {
+    match u128::from_be_bytes(id) {
+        0 => Some("migrating"),
+        1 => Some("unassigned"),
+        2 => Some("lost"),
+        _ => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

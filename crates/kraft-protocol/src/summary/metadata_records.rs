@@ -102,7 +102,8 @@ fn write_registration_change(record: BrokerRegistrationChangeRecord, out: &mut S
 /// Writes `orders-3, leader 2 in epoch 7, replicas [2, 3], isr [2, 3]`.
 fn write_partition(record: PartitionRecord, names: &NameTable, out: &mut String) {
     write_topic(record.topic_id_field(), names, out);
-    let _ = write!(out, "-{}", record.partition_id().unwrap_or(-1));
+    out.push('-');
+    write_number(record.partition_id().unwrap_or(-1), out);
     phrases::write_leader(record.leader(), record.leader_epoch(), out);
     write_list("replicas", record.replicas(), out);
     write_list("isr", record.isr(), out);
@@ -111,7 +112,8 @@ fn write_partition(record: PartitionRecord, names: &NameTable, out: &mut String)
 /// Writes `orders-3, leader 2, isr [2, 3]`. The record contains only changes.
 fn write_partition_change(record: PartitionChangeRecord, names: &NameTable, out: &mut String) {
     write_topic(record.topic_id_field(), names, out);
-    let _ = write!(out, "-{}", record.partition_id().unwrap_or(-1));
+    out.push('-');
+    write_number(record.partition_id().unwrap_or(-1), out);
     if record.leader() != Some(NO_LEADER_CHANGE) {
         phrases::write_leader(record.leader(), None, out);
     }

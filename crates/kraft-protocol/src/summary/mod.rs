@@ -19,6 +19,7 @@ mod groups;
 mod header;
 mod heartbeat;
 mod labels;
+mod log_line;
 mod metadata_records;
 mod offsets;
 mod partition_sets;
@@ -38,6 +39,7 @@ mod versions;
 pub use context::{SentRecords, SummaryContext};
 pub use header::{write_api, write_header};
 pub use labels::write_label;
+pub use log_line::write_log_record;
 pub use phrases::METADATA_TOPIC;
 
 use std::fmt::Write;

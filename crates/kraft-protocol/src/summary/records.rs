@@ -244,7 +244,7 @@ fn write_record(record: Record, names: &NameTable, decode: PayloadDecoder, out: 
     if let Some(control) = record.find_nested::<ControlRecord>() {
         out.push_str(", ");
         write_control_record(control, out);
-        write_control_value(record, out);
+        write_control_value(record.untyped(), out);
         return;
     }
     if record.key_content().is_some() {
@@ -405,7 +405,7 @@ fn write_control_record(control: ControlRecord, out: &mut String) {
 }
 
 /// Writes the value of a control record: `, leader 1, voters [1, 2, 3]`.
-fn write_control_value(record: Record, out: &mut String) {
+pub(super) fn write_control_value(record: StructView, out: &mut String) {
     if let Some(change) = record.find_nested::<LeaderChangeMessage>() {
         phrases::write_number("leader", change.leader_id(), out);
         write_voters(change.voters().filter_map(|voter| voter.voter_id()), out);

@@ -96,6 +96,10 @@ limits! {
         WAITING_REQUEST_BYTES: usize = 1_500_000_000, Bytes,
             "the Produce requests that wait for their responses in `records`",
             "the oldest are printed as unacknowledged";
+        // Only a migration from ZooKeeper has written larger transactions.
+        HELD_LOG_BYTES: usize = 64 << 20, Bytes,
+            "the records of the metadata log that wait for their commit, or for the end of their transaction",
+            "the oldest count as uncommitted";
         QUEUED_MESSAGE_BYTES: usize = 256 << 20, Bytes,
             "the messages that the library holds while a request waits for its response",
             "the request is returned without it";
@@ -129,6 +133,10 @@ limits! {
         // A broker has a few listeners, seven features, and a directory for each disk.
         REGISTRATION_ENTRIES: usize = 256, Count,
             "the listeners, features and log directories of a broker, each", "the others are not checked";
+        // Each takes about 200 bytes.
+        UNANCHORED_CHANGES: usize = 50_000, Count,
+            "the metadata records that are kept in case a node fetches the earlier ones later",
+            "the tables do without the earlier ones";
         CLUSTERS: usize = 100, Count, "clusters in Metadata responses", "the oldest are evicted";
         UNCLEAN_ELECTIONS: usize = 20_000, Count, "partitions with an unclean election", "the oldest are evicted";
         SLOW_PERIODS: usize = 5_000, Count, "slow periods, and clients that are in one", "the oldest are evicted";
@@ -162,7 +170,7 @@ limits! {
         LANES: usize = 200, Count, "the lanes of a timeline", "the others are counted";
         REBALANCES: usize = 10_000, Count, "the rebalances that are listed", "the others are counted";
         ROWS: usize = 11_000, Count,
-            "the rows of a table, after the selection", "those with an entry stay, and then the busiest";
+            "the rows of a table after the selection, except in `--table partitions`", "those with an entry stay, and then the busiest";
         // One response can have an error for each of thousands of topics.
         ERROR_ROWS: usize = 2_000, Count, "the rows of the table `errors`", "the same applies";
         SERVER_ROWS: usize = 2_000, Count, "the rows of the table `servers`", "the same applies";

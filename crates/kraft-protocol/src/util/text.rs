@@ -55,7 +55,8 @@ pub fn is_display_control(c: char) -> bool {
     escape_char(c) != c
 }
 
-fn is_printable_ascii(text: &str) -> bool {
+/// Whether each byte of a text is a character that takes one column.
+pub fn is_printable_ascii(text: &str) -> bool {
     // Unlike `all`, a fold has no branch, so the compiler tests many bytes at once.
     text.bytes()
         .fold(true, |printable, byte| printable & (b' '..=b'~').contains(&byte))

@@ -34,6 +34,8 @@ pub(crate) struct TapData<'a> {
     pub(crate) tables: &'a mut [Box<dyn Table>],
     pub(crate) events: &'a EventLog,
     pub(crate) timeline: Option<&'a TimelineBuilder>,
+    /// See [`TableContext::lists_all`].
+    pub(crate) lists_all: bool,
 }
 
 impl Report {
@@ -53,10 +55,12 @@ impl Report {
         let mut diagnosis = Diagnosis::new(&judged, state);
 
         let mut context = TableContext::new(analysis, tap.selection, &diagnosis);
+        let is_whole = scope.description().is_none();
+        context.lists_all = tap.lists_all && is_whole;
         let (mut tables, mut rows_omitted) = render_tables(tap.tables, &context);
         let capture = CaptureSummary::new(state, tap.selection, &tables, &rows_omitted);
-        let is_whole = scope.description().is_none();
         if !is_whole {
+            context.lists_all = tap.lists_all;
             context.scope = Some(scope);
             (tables, rows_omitted) = render_tables(tap.tables, &context);
         }
@@ -84,6 +88,7 @@ impl Report {
             events: Vec::new(),
             tables,
             rows_omitted,
+            log_position: None,
             timeline: timeline.unwrap_or_default(),
         };
         for entry in not_read::collect(analysis, room.omitted) {
@@ -158,7 +163,7 @@ fn select_entries(
 }
 
 /// The rows of each section by its name, and the number of rows that it omits.
-fn render_tables(
+pub(super) fn render_tables(
     tables: &mut [Box<dyn Table>],
     context: &TableContext,
 ) -> (BTreeMap<String, Vec<Cells>>, BTreeMap<String, u64>) {

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 use std::ops::Range;
+use std::sync::Arc;
 
 use hashlink::LinkedHashMap;
 use kraft_protocol::util::RedactableText;
@@ -84,7 +85,7 @@ impl FrameLocator<'_> {
                 Cell::Number(frame) if key.ends_with("frame") => self.frame_cell(*frame),
                 Cell::Text(filter) if key == "filter" => self.filter_cell(filter),
                 Cell::Text(text) => {
-                    self.rewrite(text);
+                    self.rewrite(Arc::make_mut(text));
                     None
                 }
                 _ => None,

@@ -1,6 +1,8 @@
 //! Replaces the names in a report with pseudonyms, so that it can go into a ticket. Each text knows where its names
 //! are, so nothing is searched for.
 
+use std::sync::Arc;
+
 use foldhash::HashMap;
 use kraft_protocol::util::{NameKind, RedactableText};
 
@@ -64,6 +66,7 @@ impl NameMasker {
             events,
             tables,
             rows_omitted: _,
+            log_position: _,
             timeline,
         } = report;
         *masked = true;
@@ -176,7 +179,7 @@ impl NameMasker {
 
     fn mask_cell(&mut self, cell: &mut Cell) {
         match cell {
-            Cell::Text(text) => self.mask_text(text),
+            Cell::Text(text) => self.mask_text(Arc::make_mut(text)),
             Cell::List(items) => {
                 for item in items {
                     self.mask_cell(item);
@@ -216,6 +219,8 @@ impl NameMasker {
             NameKind::Id => "id",
             NameKind::Keyword => "name",
             NameKind::File => "file",
+            NameKind::Rack => "rack",
+            NameKind::Path => "path",
         };
         let numbers = self.numbers.entry(prefix).or_default();
         let next = numbers.len() + 1;

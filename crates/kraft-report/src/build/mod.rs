@@ -3,6 +3,7 @@
 mod assemble;
 pub(crate) mod entries;
 pub(crate) mod frame_locator;
+mod log_tables;
 pub(crate) mod marks;
 pub(crate) mod mask;
 pub mod not_read;

@@ -125,17 +125,26 @@ pub const MESSAGES: [&str; 2] = ["A message", "messages"];
 /// `one` is their singular as it starts a sentence, and `many` their plural. `predicate` must fit both.
 pub fn describe_undecoded(
     sightings: Option<Sightings>,
+    nouns: [&str; 2],
+    predicate: &str,
+    remedy: &str,
+) -> Option<NotRead> {
+    let place = format!("frame {}", sightings?.first_frame);
+    describe_undecoded_in(&place, sightings, nouns, predicate, remedy)
+}
+
+/// Like [`describe_undecoded`], for items of which the first is in `place`, which need not be a frame.
+pub fn describe_undecoded_in(
+    place: &str,
+    sightings: Option<Sightings>,
     [one, many]: [&str; 2],
     predicate: &str,
     remedy: &str,
 ) -> Option<NotRead> {
-    let Sightings {
-        count,
-        first_frame: frame,
-    } = sightings?;
+    let count = sightings?.count;
     let text = match count {
-        1 => format!("{one} in frame {frame} {predicate}"),
-        _ => format!("{count} {many}, the first one in frame {frame}, {predicate}"),
+        1 => format!("{one} in {place} {predicate}"),
+        _ => format!("{count} {many}, the first one in {place}, {predicate}"),
     };
     Some(NotRead {
         reason: NotReadReason::Undecoded,

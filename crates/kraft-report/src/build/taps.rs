@@ -42,6 +42,8 @@ pub struct Tap {
     originals: OriginalsOnly<TappedPdu>,
     /// The number of evicted clients and groups when the tables last omitted their rows.
     evicted: usize,
+    /// Whether a report has all partitions and directories, and not only as many as other tables have rows.
+    lists_all: bool,
 }
 
 impl Tap {
@@ -54,6 +56,8 @@ impl Tap {
             timeline: None,
             originals: OriginalsOnly::default(),
             evicted: 0,
+            // The report of a single table is printed because the user has named it.
+            lists_all: index < TABLES.len(),
         };
         if let Some(new_table) = TABLES.get(index) {
             tap.tables.push(new_table());
@@ -143,6 +147,7 @@ impl Tap {
             tables: &mut self.tables,
             events: self.events.get_or_insert_default(),
             timeline: self.timeline.as_ref(),
+            lists_all: self.lists_all,
         };
         Report::new(analysis, data, scope, evidence)
     }
@@ -186,6 +191,11 @@ impl UnfilteredTap {
     /// Collects no data for charts. The timeline of the report is then empty.
     pub fn skip_charts(&mut self) {
         self.tap.timeline = None;
+    }
+
+    /// Lets the report have all partitions and directories, however many there are.
+    pub const fn list_all(&mut self) {
+        self.tap.lists_all = true;
     }
 
     /// Adds the next PDU.

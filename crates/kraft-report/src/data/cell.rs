@@ -68,14 +68,28 @@ pub(crate) fn abbreviate(items: &[Cell], format: fn(&Cell) -> String) -> String 
 /// The type of a column with a list of names or numbers.
 pub(crate) const PLAIN_LIST: ColumnType = ColumnType::List(|items| abbreviate(items, Cell::to_string));
 
+/// The type of a column with a list of texts that is shown whole.
+pub(crate) const WHOLE_LIST: ColumnType = ColumnType::List(|items| {
+    let mut text = String::new();
+    for item in items {
+        if !text.is_empty() {
+            text.push_str(", ");
+        }
+        if let Cell::Text(item) = item {
+            text.push_str(item);
+        }
+    }
+    text
+});
+
 /// A table cell, or a named value of an entry. A cell can be compared with a number, a boolean or a string.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(untagged)]
 pub enum Cell {
     /// The value is unknown. This is `null` in JSON.
     Unknown,
-    /// A non-empty string.
-    Text(Box<RedactableText>),
+    /// A non-empty string. Rows share the texts that they repeat.
+    Text(Arc<RedactableText>),
     /// A yes or a no.
     Bool(bool),
     /// An integer.
@@ -126,7 +140,7 @@ impl From<RedactableText> for Cell {
         if text.text.is_empty() {
             Cell::Unknown
         } else {
-            Cell::Text(Box::new(text))
+            Cell::Text(Arc::new(text))
         }
     }
 }

@@ -71,9 +71,21 @@ pub struct Report {
     /// count evicted data that belongs to no problem or warning. A table that is complete has no entry.
     #[serde(default)]
     pub rows_omitted: BTreeMap<String, u64>,
+    /// The place in the metadata log whose state the tables show, if they are from Kafka's files and not from a capture.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_position: Option<LogPosition>,
     /// States and metrics over time, for charts.
     #[serde(default)]
     pub timeline: Timeline,
+}
+
+/// The last record of a metadata log that was applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct LogPosition {
+    /// Its offset; `None` for a snapshot that has lost its file name.
+    pub offset: Option<i64>,
+    /// The time at which the controller has written it.
+    pub time: Option<Timestamp>,
 }
 
 /// The overall result of a [`Report`].

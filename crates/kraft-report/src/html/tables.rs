@@ -38,7 +38,9 @@ pub(super) fn sections(report: &Report, limits: PageLimits) -> Vec<PageSection> 
 fn folded_table(layout: &Layout, rows: &[Cells], omitted_rows: u64, limits: PageLimits) -> Html {
     let mut shown = layout.section.sorted(rows);
     shown.order_by(|row| status_of(row));
+    layout.section.put_important_first(&mut shown, limits.rows);
     shown.truncate(limits.rows);
+    layout.section.put_important_first(&mut shown, MAX_OVERVIEW_ROWS);
 
     let (first, folded) = shown.split_at(shown.len().min(MAX_OVERVIEW_ROWS));
     html! {

@@ -1,11 +1,13 @@
 //! The part of a section that people see: its important columns, and its rows in their order. JSON has all columns.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{OrderBy, RedactableText};
 
-use super::section::{CLIENT_ADDRESS, ColumnInfo, Shown, TableSection};
+use super::reported_rows::status_of;
+use super::section::{CLIENT_ADDRESS, ColumnInfo, RowRank, Shown, TableSection};
 use crate::data::cell::{Cell, Cells};
 
 impl TableSection {
@@ -26,6 +28,24 @@ impl TableSection {
         rows
     }
 
+    /// Moves the `count` most important `rows` to the front, and keeps the order otherwise.
+    pub(crate) fn put_important_first(&self, rows: &mut [&Cells], count: usize) {
+        let mut indexes = Vec::from_iter(0..rows.len());
+        indexes.order_by(|index| {
+            let rank = (self.overview.rank)(rows[*index]);
+            (
+                rank != RowRank::Essential,
+                status_of(rows[*index]),
+                rank.min(RowRank::Ordinary),
+            )
+        });
+        let (first, rest) = indexes.split_at_mut(count.min(rows.len()));
+        first.sort_unstable();
+        rest.sort_unstable();
+        let ordered = Vec::from_iter(indexes.into_iter().map(|index| rows[index]));
+        rows.copy_from_slice(&ordered);
+    }
+
     /// The section with the columns and the order of the verbose text.
     #[must_use]
     pub fn into_excerpt(mut self) -> TableSection {
@@ -37,7 +57,7 @@ impl TableSection {
         self.rows = vec![Vec::new(); rows.len()];
         for column in &self.columns {
             for (row, cell) in self.rows.iter_mut().zip(shown_cells(*column, &sorted, &rows)) {
-                row.push(cell);
+                row.push(cell.into_owned());
             }
         }
         self
@@ -45,13 +65,18 @@ impl TableSection {
 }
 
 /// The cells of `rows` in a column. `all_rows` shows which client ids need their address.
-pub(crate) fn shown_cells(column: ColumnInfo, rows: &[&Cells], all_rows: &[Cells]) -> impl Iterator<Item = Cell> {
+pub(crate) fn shown_cells<'a>(
+    column: ColumnInfo,
+    rows: &[&'a Cells],
+    all_rows: &[Cells],
+) -> impl Iterator<Item = Cow<'a, Cell>> {
     let shared_ids = shared_client_ids(column, all_rows);
     rows.iter().map(move |row| match row.get(column.key) {
         Some(Cell::Text(id)) if shared_ids.contains(&*id.text) => {
-            RedactableText::from(format!("{id}@{}", row.text(CLIENT_ADDRESS).unwrap_or("-"))).into()
+            let text = format!("{id}@{}", row.text(CLIENT_ADDRESS).unwrap_or("-"));
+            Cow::Owned(RedactableText::from(text).into())
         }
-        cell => cell.cloned().unwrap_or(Cell::Unknown),
+        cell => Cow::Borrowed(cell.unwrap_or(&Cell::Unknown)),
     })
 }
 

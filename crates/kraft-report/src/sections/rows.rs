@@ -1,6 +1,7 @@
 //! The building blocks of tables: the definition of a section, keyed rows, and the context in which they are rendered.
 
 use std::borrow::Borrow;
+use std::cell::OnceCell;
 use std::cmp::Reverse;
 use std::fmt::Write;
 use std::hash::{BuildHasher, Hash};
@@ -14,12 +15,13 @@ use kraft_diagnosis::{Argument, Diagnosis, EntryGroup, FailedConnections, Judged
 use kraft_protocol::util::{
     BoundedMap, Endpoint, Name, OrderBy, RedactableText, TextSink, TimeDelta, Timestamp, limits,
 };
-use kraft_state::State;
 use kraft_state::facts::ClientKey;
+use kraft_state::{ClusterImage, State};
 
 use super::menu::Submenu;
 use super::row_entries::{RowEntries, RowEntry, RowOwner};
 use super::section::{ColumnInfo, InOverview, Shown, TableSection};
+use super::shared_texts::{SharedText, SharedTexts};
 use crate::data::cell::{Cell, ColumnType};
 use crate::select::scope::{Labels, Scope};
 use crate::select::selection::Selection;
@@ -31,7 +33,7 @@ pub(crate) const MAX_ROWS: usize = limits::ROWS;
 const MAX_COUNTED_ROWS: usize = limits::PARTITIONS;
 /// The maximum number of cells in all lists of a section. A list that no longer fits becomes an unknown cell, because
 /// lists are never truncated.
-const MAX_NESTED_CELLS: usize = 250_000;
+pub(crate) const MAX_NESTED_CELLS: usize = 250_000;
 /// The highest number of omitted rows that is counted.
 const MAX_OMITTED_ROWS: usize = 800_000;
 
@@ -74,8 +76,12 @@ impl<R> Column<R> {
     fn cell(&self, row: &R, context: &TableContext) -> Option<Cell> {
         Some(match self.source {
             CellSource::Text(write) => build_text(|out| write(row, context.state, out)).into(),
-            CellSource::Word(value_of) => RedactableText::from(value_of(row, context.state)?.to_owned()).into(),
-            CellSource::Named(value_of) => text_of(value_of(row, context.state)?, context.state).into(),
+            CellSource::Word(value_of) => context.shared_cell(SharedText::Word(value_of(row, context.state)?)),
+            CellSource::Named(value_of) => match value_of(row, context.state)? {
+                Argument::Name(name) => context.name_cell(name),
+                Argument::Uuid(id) => context.shared_cell(SharedText::Uuid(id)),
+                other => text_of(other, context.state).into(),
+            },
             CellSource::Observed(value_of) => match value_of(row)? {
                 0 if context.has_gaps => Cell::Unknown,
                 count => Cell::Number(count),
@@ -234,6 +240,8 @@ pub(crate) struct TableContext<'a> {
     pub(crate) selection: &'a Selection,
     /// The rows that are wanted; `None` for all.
     pub(crate) scope: Option<&'a Scope>,
+    /// Whether the tables of partitions and directories have no limits, because the user has asked for them by name.
+    pub(crate) lists_all: bool,
     /// The problems of all entries that have passed the filter.
     pub(crate) problems: Vec<&'a JudgedEpisode>,
     /// The episodes of failed connections that have passed the filter.
@@ -244,6 +252,9 @@ pub(crate) struct TableContext<'a> {
     has_gaps: bool,
     /// The client ids that several hosts use.
     shared_ids: HashSet<Name>,
+    /// The state of the clusters, once a table has asked for it.
+    images: OnceCell<Vec<ClusterImage<'a>>>,
+    texts: SharedTexts,
 }
 
 impl<'a> TableContext<'a> {
@@ -261,6 +272,7 @@ impl<'a> TableContext<'a> {
             state,
             selection,
             scope: None,
+            lists_all: false,
             problems: problems.filter(|problem| is_selected(&problem.episode)).collect(),
             failed_connections: failed_connections
                 .filter(|failed| is_selected(&failed.episode))
@@ -268,7 +280,32 @@ impl<'a> TableContext<'a> {
             entries: RowEntries::new(diagnosis, state),
             has_gaps: state.byte_account().has_gaps(),
             shared_ids: state.shared_client_ids(),
+            images: OnceCell::new(),
+            texts: SharedTexts::default(),
         }
+    }
+
+    /// The state of each cluster with which a message that has passed the filter was exchanged.
+    pub(crate) fn images(&self) -> &[ClusterImage<'a>] {
+        self.images.get_or_init(|| {
+            let state = self.state;
+            let mut images = state.cluster_images();
+            if !self.selection.is_unfiltered {
+                let servers = self.selection.servers.iter();
+                let clusters = servers.map(|server| state.final_cluster_name(state.cluster_at(*server)));
+                let selected = HashSet::from_iter(clusters);
+                images.retain(|image| selected.contains(&image.name));
+            }
+            images
+        })
+    }
+
+    /// The id of one of those clusters, if it is known and there are others.
+    pub(crate) fn distinct_id(&self, image: &ClusterImage) -> Option<Name> {
+        if self.images().len() < 2 {
+            return None;
+        }
+        image.name.id(&self.state.names)
     }
 
     /// A point in time, as seconds since the first frame.
@@ -283,7 +320,12 @@ impl<'a> TableContext<'a> {
 
     /// A name from the wire.
     pub(crate) fn name_cell(&self, name: Name) -> Cell {
-        text_of(name, self.state).into()
+        self.shared_cell(SharedText::Name(name))
+    }
+
+    /// A text that other rows may have, too.
+    pub(crate) fn shared_cell(&self, text: SharedText) -> Cell {
+        self.texts.cell(text, self.state)
     }
 
     /// A display filter for the messages of a client, with its address if it shares its id. Empty if it has sent no id.
@@ -333,8 +375,16 @@ impl<'a> TableContext<'a> {
             rows.truncate(R::MAX_SHOWN);
             rows.shrink_to_fit();
         }
+        self.render(rows, omitted_rows + surplus as u64, MAX_NESTED_CELLS)
+    }
 
-        let mut room = MAX_NESTED_CELLS;
+    /// Renders rows that are already selected and in their order. Their lists may have `room` cells in all.
+    pub(crate) fn render<R: Row>(
+        &self,
+        rows: impl IntoIterator<Item = impl Borrow<R>>,
+        omitted_rows: u64,
+        mut room: usize,
+    ) -> TableSection {
         let mut cell = |column: &Column<R>, row: &R| {
             let cell = column.cell(row, self).unwrap_or(Cell::Unknown);
             let Some(rest) = room.checked_sub(cell.nested_cells()) else {
@@ -352,8 +402,8 @@ impl<'a> TableContext<'a> {
             submenu: R::SUBMENU,
             overview: R::OVERVIEW,
             columns: R::COLUMNS.iter().map(|column| column.info).collect(),
-            rows: rows.iter().map(|row| cells(row.borrow())).collect(),
-            omitted_rows: omitted_rows + surplus as u64,
+            rows: rows.into_iter().map(|row| cells(row.borrow())).collect(),
+            omitted_rows,
         }
     }
 }

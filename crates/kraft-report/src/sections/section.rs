@@ -71,7 +71,30 @@ pub(crate) struct InOverview {
     pub(crate) is_in_short: bool,
     pub(crate) is_about_cluster: bool,
     pub(crate) prefers_latest: bool,
-    pub(crate) is_routine: fn(&Cells) -> bool,
+    pub(crate) rank: fn(&Cells) -> RowRank,
+}
+
+/// How much a row matters if not all are shown, from most to least.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum RowRank {
+    /// It stays even before the rows with an entry in the report.
+    Essential,
+    /// It stays before ordinary rows.
+    Notable,
+    Ordinary,
+    /// An overview leaves it out, unless it has an entry.
+    Routine,
+}
+
+impl RowRank {
+    /// The rank of a row that an overview only has if it is `is_unusual`.
+    pub(crate) const fn routine_unless(is_unusual: bool) -> RowRank {
+        if is_unusual {
+            RowRank::Ordinary
+        } else {
+            RowRank::Routine
+        }
+    }
 }
 
 impl InOverview {
@@ -81,7 +104,7 @@ impl InOverview {
         is_in_short: false,
         is_about_cluster: false,
         prefers_latest: false,
-        is_routine: |_| false,
+        rank: |_| RowRank::Ordinary,
     };
     /// Only the long overview has the section.
     pub(crate) const LONG: InOverview = InOverview {
@@ -107,9 +130,9 @@ impl InOverview {
         self
     }
 
-    /// Leaves out the rows that are too ordinary, unless they have an entry.
-    pub(crate) const fn without(mut self, is_routine: fn(&Cells) -> bool) -> InOverview {
-        self.is_routine = is_routine;
+    /// Says how much each row matters.
+    pub(crate) const fn ranked(mut self, rank: fn(&Cells) -> RowRank) -> InOverview {
+        self.rank = rank;
         self
     }
 }

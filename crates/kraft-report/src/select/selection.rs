@@ -287,6 +287,8 @@ pub(crate) struct Selection {
     pdus: Vec<u64>,
     /// The frames with findings about connections.
     frames: HashSet<u32>,
+    /// The servers of the PDUs, unless all are selected.
+    pub(crate) servers: HashSet<Endpoint>,
     /// The number of PDUs, excluding stray bytes.
     pub(crate) messages: u64,
     /// The number of those PDUs that were decrypted from TLS.
@@ -318,6 +320,7 @@ impl Selection {
                 self.pdus.resize(word + 1, 0);
             }
             self.pdus[word] |= mask;
+            self.servers.insert(pdu.server);
         }
 
         if !pdu.is_stray {

@@ -6,6 +6,7 @@ use kraft_protocol::util::OrderBy;
 use crate::Report;
 use crate::data::cell::Cells;
 use crate::sections::reported_rows::status_of;
+use crate::sections::section::RowRank;
 use crate::tables::{Layout, layouts};
 
 /// The maximum number of rows that the overview shows of one section.
@@ -38,11 +39,12 @@ impl Report {
                 rows.retain(|row| has_entry(row));
             }
             let count = rows.len();
-            rows.retain(|row| has_entry(row) || !(wanted.is_routine)(row));
+            rows.retain(|row| has_entry(row) || (wanted.rank)(row) != RowRank::Routine);
             rows.order_by(|row| status_of(row));
             if wanted.prefers_latest {
                 rows.drain(..rows.len().saturating_sub(max_rows));
             }
+            layout.section.put_important_first(&mut rows, max_rows);
             rows.truncate(max_rows);
 
             // A section that several tables share is shown only once, with the last of these tables.

@@ -2,39 +2,45 @@
 //! row each.
 
 use std::fmt::Write;
+use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 use kraft_diagnosis::Argument;
 use kraft_protocol::schema::messages::{
     BROKER_HEARTBEAT_REQUEST as HEARTBEAT, BROKER_REGISTRATION_REQUEST as REGISTRATION,
 };
+use kraft_protocol::schema::values::{SECURITY_PROTOCOLS, enum_name};
 use kraft_protocol::util::{Direction, FrameRef, Name, OrderBy, RedactableText, TimeDelta, Timestamp};
+use kraft_state::facts::image::{NodeListener, NodeProfile};
 use kraft_state::{
-    BrokerChange, BrokerProcess, BrokerStatus, Change, MAX_PROCESSES, ProcessId, ProcessStatus, SessionEnd, Stage,
-    State,
+    BrokerChange, BrokerProcess, BrokerStatus, Change, MAX_PROCESSES, ProcessId, ProcessStatus, RegisteredNode,
+    SessionEnd, Stage, State,
 };
 
 use super::counters::Period;
 use super::failures;
 use super::table::Table;
-use crate::data::cell::{Cell, Cells, ColumnType};
+use crate::data::cell::{Cell, Cells, ColumnType, WHOLE_LIST};
 use crate::sections::columns::{data, duration, integer, named, problem, report_section, status, text, timestamp};
 use crate::sections::menu::Submenu;
 use crate::sections::reported_rows::ReportedRow;
 use crate::sections::row_entries::RowOwner;
 use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::sections::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::sections::section::{CLUSTER, InOverview, TableSection};
+use crate::sections::section::{CLUSTER, InOverview, RowRank, TableSection};
 use crate::select::selection::TappedPdu;
 use crate::words::filter;
+use crate::words::texts::build_text;
 
-// The key that is read back from a report.
+// The keys that are read back from a report.
 const BROKER: &str = "broker";
+const STATE: &str = "state";
 
 /// The counters of a broker process.
-#[derive(Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct BrokerRow {
-    process: ProcessId,
+    /// `None` for a broker that is only known from Kafka's files.
+    process: Option<ProcessId>,
     /// The source address of its requests.
     host: Option<Name>,
     /// When its registration was accepted.
@@ -53,6 +59,19 @@ pub(crate) struct BrokerRow {
     last_heartbeat: Option<FrameRef>,
     max_heartbeat_gap: Option<TimeDelta>,
     registration_attempts: u32,
+    /// It is added when the row is rendered.
+    registration: BrokerRegistration,
+}
+
+/// What a registration and the image of its cluster say about a broker.
+#[derive(Clone, Debug, Default)]
+struct BrokerRegistration {
+    id: Option<i32>,
+    epoch: Option<i64>,
+    profile: Option<Arc<NodeProfile>>,
+    rack: Option<Name>,
+    /// The status according to the committed records, if the process does not tell it.
+    status: Option<BrokerStatus>,
 }
 
 impl Row for BrokerRow {
@@ -61,16 +80,20 @@ impl Row for BrokerRow {
     // The brokers that only talk to clients are in the table of servers.
     const TITLE_IF_EMPTY: &'static str = "Brokers that register or send heartbeats";
     const SUBMENU: Option<Submenu> = Some(Submenu::Cluster);
-    const OVERVIEW: InOverview = InOverview::SHORT.about_cluster();
+    const OVERVIEW: InOverview = InOverview::SHORT.about_cluster().ranked(|row| {
+        if row.text(STATE) == Some(BrokerStatus::Running.name()) {
+            RowRank::Ordinary
+        } else {
+            RowRank::Notable
+        }
+    });
     const COLUMNS: &'static [Column<BrokerRow>] = &[
-        integer(BROKER, "Broker", Main(1), |row, state| {
-            to_integer(row.process(state)?.node.id)
-        }),
+        integer(BROKER, "Broker", Main(1), |row, _| to_integer(row.registration.id?)),
         status(Main(3)),
         report_section(),
         named("address", "Address", IfRoom(1), BrokerRow::address),
         named("source", "Source", JsonOnly, |row, _| Some(row.host?.into())),
-        text("state", "State", Main(4), BrokerRow::write_state),
+        text(STATE, "State", Main(4), BrokerRow::write_state),
         problem(),
         data(
             "registered",
@@ -86,7 +109,7 @@ impl Row for BrokerRow {
             Some(row.registered(state)?.0.frame.into())
         }),
         integer("broker_epoch", "Broker epoch", JsonOnly, |row, state| {
-            Some(row.registered(state)?.1)
+            row.registered(state).map(|(_, epoch)| epoch).or(row.registration.epoch)
         }),
         timestamp("unfenced", "Unfenced", JsonOnly, |row| Some(row.unfenced?.time)),
         integer("unfenced_frame", "Unfenced frame", JsonOnly, |row, _| {
@@ -94,23 +117,31 @@ impl Row for BrokerRow {
         }),
         timestamp("last_seen", "Last seen", IfRoom(2), |row| row.last_request_at),
         integer("heartbeats", "Heartbeats", IfRoom(3), |row, _| {
-            to_integer(row.heartbeats)
+            row.process.and(to_integer(row.heartbeats))
         }),
         duration("longest_gap", "Longest gap", IfRoom(4), |row| row.max_heartbeat_gap),
         integer("metadata_offset", "Metadata offset", IfRoom(5), |row, _| {
             row.metadata_offset
         }),
         integer("attempts", "Attempts", IfRoom(6), |row, _| {
-            to_integer(row.registration_attempts)
+            row.process.and(to_integer(row.registration_attempts))
         }),
         named("process", "Process", JsonOnly, |row, state| {
-            row.process(state)?.incarnation.map(Argument::Process)
+            let incarnation = row.process(state).and_then(|process| process.incarnation);
+            incarnation
+                .or(row.profile().map(|profile| profile.incarnation))
+                .map(Argument::Process)
         }),
         text("filter", "Filter", JsonOnly, BrokerRow::write_filter),
         named(CLUSTER, "Cluster", Main(2), |row: &Self, state| {
             Some(state.distinct_cluster_id(row.process(state)?.node.cluster)?.into())
         })
         .optional(),
+        named("rack", "Rack", IfRoom(7), |row, _| Some(row.registration.rack?.into())),
+        integer("directories", "Directories", IfRoom(8), |row, _| {
+            to_integer(row.profile()?.directories.len()).filter(|count| *count > 0)
+        }),
+        data("listeners", "Listeners", IfRoom(9), WHOLE_LIST, BrokerRow::listeners).open_ended(),
     ];
 
     fn owner(&self, state: &State) -> Option<RowOwner> {
@@ -120,37 +151,101 @@ impl Row for BrokerRow {
 }
 
 impl BrokerRow {
-    fn new(process: ProcessId) -> BrokerRow {
+    fn process<'a>(&self, state: &'a State) -> Option<&'a BrokerProcess> {
+        state.cluster.brokers.process(self.process?)
+    }
+
+    fn status(&self, state: &State) -> Option<ProcessStatus> {
+        let status = self.registration.status.map(ProcessStatus::Known);
+        status.or_else(|| Some(state.process_status(self.process?)))
+    }
+
+    fn profile(&self) -> Option<&NodeProfile> {
+        self.registration.profile.as_deref()
+    }
+
+    /// The listeners as in `advertised.listeners`, each with its security protocol.
+    fn listeners(&self, context: &TableContext) -> Cell {
+        let Some(profile) = self.profile() else {
+            return Cell::Unknown;
+        };
+        let names = &context.state.names;
+        let cell = |listener: &NodeListener| {
+            let text = build_text(|out| {
+                names.write(listener.name, out);
+                out.text.push_str("://");
+                names.write_endpoint(listener.address, out);
+                if let Some(protocol) = enum_name(SECURITY_PROTOCOLS, listener.protocol) {
+                    let _ = write!(out.text, " ({protocol})");
+                }
+            });
+            Cell::from(text)
+        };
+        profile.listeners.iter().map(cell).collect()
+    }
+
+    /// The row with the content of its registration. Returns `None` if the process only exists in records that did not count.
+    fn with_registration(&self, context: &TableContext) -> Option<BrokerRow> {
+        let state = context.state;
+        let mut row = self.clone();
+        let Some(process) = self.process(state) else {
+            return Some(row);
+        };
+        let id = process.node.id;
+        let cluster = state.final_cluster_name(process.node.cluster);
+        let image = context.images().iter().find(|image| image.name == cluster);
+        let registered = image.and_then(|image| image.broker(id)).filter(|broker| {
+            let incarnation = broker.profile.as_ref().map(|profile| profile.incarnation);
+            match process.incarnation.zip(incarnation) {
+                Some((own, registered)) => own == registered,
+                None => process.epoch.is_none() || process.epoch == broker.epoch,
+            }
+        });
+
+        let own = process
+            .incarnation
+            .and_then(|incarnation| state.images.profile_of(process.node, incarnation));
+        let profile = own.or(registered.and_then(|broker| broker.profile.as_ref()));
+        row.registration = BrokerRegistration {
+            id: Some(id),
+            epoch: None,
+            rack: match profile {
+                Some(profile) => profile.rack,
+                None => image.and_then(|image| image.listed_rack(id)),
+            },
+            profile: profile.cloned(),
+            status: None,
+        };
+        if self.active.is_none() && image.is_some_and(|image| image.has_retracted(id)) {
+            row.registration.status = Some(registered?.status);
+        }
+        Some(row)
+    }
+
+    /// The row of a broker in Kafka's files.
+    fn of_logged(id: i32, broker: &RegisteredNode) -> BrokerRow {
         BrokerRow {
-            process,
-            host: None,
-            accepted: None,
-            logged: None,
-            unfenced: None,
-            last_request_at: None,
-            active: None,
-            has_shut_down: false,
-            metadata_offset: None,
-            heartbeats: 0,
-            last_heartbeat: None,
-            max_heartbeat_gap: None,
-            registration_attempts: 0,
+            registration: BrokerRegistration {
+                id: Some(id),
+                epoch: broker.epoch,
+                rack: broker.profile.as_ref().and_then(|profile| profile.rack),
+                profile: broker.profile.clone(),
+                status: Some(broker.status),
+            },
+            ..BrokerRow::default()
         }
     }
 
-    fn process<'a>(&self, state: &'a State) -> Option<&'a BrokerProcess> {
-        state.cluster.brokers.process(self.process)
-    }
-
     fn address(&self, state: &State) -> Option<Argument> {
-        match self.process(state) {
-            Some(process) if process.listener.is_known() => Some(process.listener.into()),
+        match self.process(state)?.listener {
+            listener if listener.is_known() => Some(listener.into()),
             _ => Some(self.host?.into()),
         }
     }
 
     fn write_state(&self, state: &State, out: &mut RedactableText) {
-        match state.process_status(self.process) {
+        let Some(status) = self.status(state) else { return };
+        match status {
             ProcessStatus::Registering => out.text.push_str("registering"),
             ProcessStatus::Rejected => out.text.push_str("rejected"),
             ProcessStatus::Known(state) => out.text.push_str(state.name()),
@@ -198,10 +293,10 @@ impl BrokerRow {
             .active
             .zip(later.active)
             .is_some_and(|(own, next)| own.last > next.first);
-        match state.process_status(self.process) {
-            ProcessStatus::Known(BrokerStatus::Gone) => next.accepted.is_some() || !overlaps,
+        match self.status(state) {
+            Some(ProcessStatus::Known(BrokerStatus::Gone)) => next.accepted.is_some() || !overlaps,
             // A rival that is rejected at the end of the capture may fit between two heartbeats.
-            ProcessStatus::Known(_) => next.accepted.is_some() && !overlaps,
+            Some(ProcessStatus::Known(_)) => next.accepted.is_some() && !overlaps,
             _ => !overlaps,
         }
     }
@@ -268,16 +363,19 @@ impl BrokerTable {
     /// The row of a process, which is created if it is new.
     fn row(&mut self, process: Option<ProcessId>) -> Option<&mut BrokerRow> {
         let process = process?;
-        self.brokers.get_or_insert_with(process, || BrokerRow::new(process))
+        self.brokers.get_or_insert_with(process, || BrokerRow {
+            process: Some(process),
+            ..BrokerRow::default()
+        })
     }
 
     /// The processes that have a successor on the same host.
-    fn replaced_processes(&self, state: &State) -> HashSet<ProcessId> {
+    fn replaced_processes(rows: &[BrokerRow], state: &State) -> HashSet<Option<ProcessId>> {
         /// The number of later processes among which a successor is looked for.
         const MAX_COMPARED: usize = 64;
 
         let mut by_node: HashMap<_, Vec<&BrokerRow>> = HashMap::default();
-        for (_, row) in self.brokers.iter() {
+        for row in rows {
             if let Some(process) = row.process(state) {
                 by_node.entry(process.node).or_default().push(row);
             }
@@ -326,10 +424,16 @@ impl Table for BrokerTable {
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let state = context.state;
-        let replaced = self.replaced_processes(state);
-        let rows = self.brokers.iter().map(|(_, row)| row).filter(|row| {
+        let counted = self.brokers.iter();
+        let mut rows: Vec<BrokerRow> = counted.filter_map(|(_, row)| row.with_registration(context)).collect();
+        let replaced = BrokerTable::replaced_processes(&rows, state);
+        rows.retain(|row| {
             row.process(state).is_none_or(|process| state.is_broker(process)) && !replaced.contains(&row.process)
         });
+        if state.images.is_from_files {
+            let logged = context.images().iter().flat_map(|image| image.brokers());
+            rows.extend(logged.map(|(id, broker)| BrokerRow::of_logged(id, broker)));
+        }
         let section = context.section::<BrokerRow>(rows, self.brokers.omitted());
         vec![section, failures::section(context)]
     }

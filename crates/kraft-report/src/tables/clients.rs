@@ -23,7 +23,7 @@ use crate::sections::reported_rows::{ClientName, ReportedRow, Word};
 use crate::sections::row_entries::RowOwner;
 use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::sections::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::sections::section::{CLIENT, InOverview, TableSection};
+use crate::sections::section::{CLIENT, InOverview, RowRank, TableSection};
 use crate::select::scope::Labels;
 use crate::select::selection::TappedPdu;
 
@@ -302,7 +302,7 @@ fn last_outcome(client: ClientKey, state: &State) -> Option<LastOutcome> {
 impl Row for ClientRow {
     const NAME: &'static str = "clients";
     const TITLE: &'static str = "Clients";
-    const OVERVIEW: InOverview = InOverview::LONG.without(is_node);
+    const OVERVIEW: InOverview = InOverview::LONG.ranked(|row| RowRank::routine_unless(!is_node(row)));
     const COLUMNS: &'static [Column<ClientRow>] = &[
         named(CLIENT, "Client", Main(1), |row, _| Some(row.client.id?.into())),
         status(Main(2)),

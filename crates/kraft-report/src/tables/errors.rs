@@ -21,7 +21,7 @@ use crate::sections::columns::{
 use crate::sections::row_entries::RowOwner;
 use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer};
 use crate::sections::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::sections::section::{InOverview, TableSection};
+use crate::sections::section::{InOverview, RowRank, TableSection};
 use crate::select::forwarded::{EnvelopeHop, ForwardedErrors};
 use crate::select::scope::Labels;
 use crate::select::selection::TappedPdu;
@@ -87,7 +87,7 @@ struct ErrorRow {
 impl Row for ErrorRow {
     const NAME: &'static str = "errors";
     const TITLE: &'static str = "Errors";
-    const OVERVIEW: InOverview = InOverview::SHORT.without(is_first_epoch_error);
+    const OVERVIEW: InOverview = InOverview::SHORT.ranked(|row| RowRank::routine_unless(!is_first_epoch_error(row)));
     const MAX_SHOWN: usize = limits::ERROR_ROWS;
     const COLUMNS: &'static [Column<ErrorRow>] = &[
         client(Main(1)),

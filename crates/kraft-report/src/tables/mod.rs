@@ -7,13 +7,16 @@ pub(crate) mod brokers;
 pub(crate) mod clients;
 pub(crate) mod consumers;
 pub(crate) mod counters;
+mod directories;
 mod errors;
 mod failures;
+mod features;
 pub(crate) mod groups;
 mod latency;
 mod ledger;
 pub(crate) mod members;
 mod offsets;
+mod partitions;
 pub(crate) mod producers;
 pub(crate) mod quorum;
 mod rebalances;
@@ -30,7 +33,7 @@ use crate::sections::section::TableSection;
 use crate::select::selection::Selection;
 
 /// A constructor for each table, in the order of the overview.
-pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 15] = [
+pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 18] = [
     new::<clients::ClientTable>,
     new::<errors::ErrorTable>,
     new::<producers::ProducerTable>,
@@ -43,10 +46,16 @@ pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 15] = [
     new::<topics::TopicTable>,
     new::<brokers::BrokerTable>,
     new::<quorum::QuorumTable>,
+    new::<features::FeatureTable>,
+    new::<directories::DirectoryTable>,
+    new::<partitions::PartitionTable>,
     new::<replication::ReplicationTable>,
     new::<servers::ServerTable>,
     new::<latency::LatencyTable>,
 ];
+
+/// The names of the tables that the metadata log alone can fill.
+pub(crate) const LOG_TABLES: [&str; 4] = ["brokers", "features", "directories", "partitions"];
 
 /// A section without rows. It provides the title and the column names, which a report does not have.
 pub(crate) struct Layout {

@@ -20,7 +20,7 @@ use crate::sections::reported_rows::{ReportedRow, Word};
 use crate::sections::row_entries::RowOwner;
 use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer, write_server_filter};
 use crate::sections::section::Shown::{IfRoom, JsonOnly, Main};
-use crate::sections::section::{CLUSTER, InOverview, TableSection};
+use crate::sections::section::{CLUSTER, InOverview, RowRank, TableSection};
 use crate::select::selection::TappedPdu;
 
 const CONTROLLER_ID_FIELD: &str = "kraft.controller_id";
@@ -64,7 +64,13 @@ impl Row for NodeRow {
     const NAME: &'static str = "quorum";
     const TITLE: &'static str = "Quorum nodes";
     const SUBMENU: Option<Submenu> = Some(Submenu::Cluster);
-    const OVERVIEW: InOverview = InOverview::SHORT.about_cluster();
+    const OVERVIEW: InOverview = InOverview::SHORT
+        .about_cluster()
+        .ranked(|row| match QuorumRole::read(row, STATE) {
+            Some(QuorumRole::Leader) => RowRank::Essential,
+            Some(QuorumRole::Observer | QuorumRole::Replica) | None => RowRank::Ordinary,
+            Some(_) => RowRank::Notable,
+        });
     const COLUMNS: &'static [Column<NodeRow>] = &[
         integer(NODE, "Node", Main(1), |row, state| {
             to_integer(state.cluster.quorum_nodes.get(row.id)?.node)

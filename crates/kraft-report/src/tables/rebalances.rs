@@ -16,7 +16,6 @@ use crate::sections::rows::{Column, MAX_ROWS, Row, TableContext, write_filter};
 use crate::sections::section::Shown::{IfRoom, JsonOnly, Main};
 use crate::sections::section::{InOverview, TableSection};
 use crate::select::scope::Labels;
-use crate::select::selection::TappedPdu;
 
 /// The length in bytes after which the text of an assignment leaves out the rest.
 const MAX_LENGTH: usize = 1_000;
@@ -250,7 +249,7 @@ pub(super) fn format_partitions(topics: &[Cell]) -> String {
 
 /// The rebalances whose first or last message has passed the filter, from the past ones and those `under_way`.
 pub(super) fn selected_rebalances<'a>(
-    context: &TableContext<'a>,
+    context: &'a TableContext,
     under_way: &'a [Rebalance],
 ) -> impl Iterator<Item = &'a Rebalance> {
     let selection = context.selection;
@@ -268,8 +267,6 @@ impl Table for RebalanceTable {
     fn name(&self) -> &'static str {
         "rebalances"
     }
-
-    fn add_pdu(&mut self, _: &TappedPdu, _: &State) {}
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let state = context.state;

@@ -14,7 +14,6 @@ use crate::sections::row_entries::RowOwner;
 use crate::sections::rows::{Column, Row, TableContext, to_integer};
 use crate::sections::section::Shown::{IfRoom, JsonOnly, Main};
 use crate::sections::section::{InOverview, TableSection};
-use crate::select::selection::TappedPdu;
 use crate::words::filter;
 
 /// How far a reader has got in a partition.
@@ -129,8 +128,6 @@ impl Table for ReplicationTable {
     fn name(&self) -> &'static str {
         "replication"
     }
-
-    fn add_pdu(&mut self, _: &TappedPdu, _: &State) {}
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let state = context.state;

@@ -12,8 +12,8 @@ pub(crate) trait Table: Send {
     /// The name in `-z kraft,NAME`.
     fn name(&self) -> &'static str;
 
-    /// Counts a PDU that has passed the filter.
-    fn add_pdu(&mut self, pdu: &TappedPdu, state: &State);
+    /// Counts a PDU that has passed the filter. A table that only shows the state counts nothing.
+    fn add_pdu(&mut self, _: &TappedPdu, _: &State) {}
 
     /// Omits the rows of the departed clients and empty groups that the state has evicted.
     fn omit_evicted(&mut self, _: &State) {}

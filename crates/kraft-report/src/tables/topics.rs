@@ -16,7 +16,7 @@ use crate::sections::columns::{
 use crate::sections::row_entries::RowOwner;
 use crate::sections::rows::{Column, CountedRows, Row, TableContext, to_integer, write_filter};
 use crate::sections::section::Shown::{IfRoom, JsonOnly, Main, Verbose};
-use crate::sections::section::{InOverview, TableSection};
+use crate::sections::section::{InOverview, RowRank, TableSection};
 use crate::select::scope::Labels;
 use crate::select::selection::TappedPdu;
 
@@ -104,7 +104,7 @@ impl Row for TopicRow {
     const NAME: &'static str = "topics";
     const TITLE: &'static str = "Topics";
     const FOOTNOTE: Option<&'static str> = Some(PARTIAL_COUNTS);
-    const OVERVIEW: InOverview = InOverview::LONG.without(is_unused);
+    const OVERVIEW: InOverview = InOverview::LONG.ranked(|row| RowRank::routine_unless(!is_unused(row)));
     const COLUMNS: &'static [Column<TopicRow>] = &[
         named("topic", "Topic", Main(1), |row, _| Some(row.topic.into())),
         status(Main(3)),

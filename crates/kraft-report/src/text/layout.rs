@@ -2,8 +2,9 @@
 
 use anstyle::AnsiColor::{Red, Yellow};
 use kraft_diagnosis::Status;
-use kraft_protocol::util::text::truncate_utf8;
+use kraft_protocol::util::text::{is_safe_to_print, truncate_utf8, write_number};
 
+use super::column_texts::ColumnTexts;
 use super::lines::{FAINT, Lines, NORMAL, width_of};
 use crate::data::cell::{Cell, Cells, ColumnType};
 use crate::sections::excerpt::shown_cells;
@@ -33,7 +34,7 @@ pub(crate) struct TextColumn {
     pub(crate) info: ColumnInfo,
     width: usize,
     /// The heading, and then the cell of each row.
-    pub(crate) texts: Vec<String>,
+    pub(crate) texts: ColumnTexts,
 }
 
 /// The texts of some rows of a section.
@@ -60,8 +61,12 @@ impl<'a> TextTable<'a> {
         };
         let mut room = width.unwrap_or(usize::MAX);
         for info in section.shown_columns() {
-            let mut column = TextColumn::new(info, rows, all_rows);
             let is_main = matches!(info.shown, Shown::Main(_));
+            // The first row may already show that the column has values and no room, which spares formatting the others.
+            let mut column = TextColumn::new(info, &rows[..rows.len().min(1)], all_rows);
+            if is_main || info.is_open_ended || column.is_empty() || column.width <= room {
+                column = TextColumn::new(info, rows, all_rows);
+            }
             if column.is_empty() && (!is_main || info.is_optional) {
                 continue;
             }
@@ -86,7 +91,7 @@ impl<'a> TextTable<'a> {
     /// Shortens the longest names in the middle until the lines fit into `width` columns, as far as they stay recognizable.
     pub(super) fn shorten_names(&mut self, width: usize) {
         for column in &mut self.columns {
-            column.width = column.texts.iter().map(|text| width_of(text)).max().unwrap_or(0);
+            column.width = column.texts.iter().map(width_of).max().unwrap_or(0);
         }
         let total: usize = self.columns.iter().map(|column| column.width + COLUMN_GAP.len()).sum();
         let mut of_names = Vec::from_iter(self.columns.iter_mut().filter(|column| column.has_names()));
@@ -97,13 +102,16 @@ impl<'a> TextTable<'a> {
             }
         }
         for column in of_names {
-            for text in column.texts.iter_mut().filter(|text| width_of(text) > column.width) {
+            column.texts.replace(|text| {
+                if width_of(text) <= column.width {
+                    return None;
+                }
                 // The names of one application differ at the end.
                 let kept = (column.width - ELLIPSIS.len()) / 2;
                 let start = truncate_utf8(text.as_bytes(), kept).len();
                 let end = truncate_utf8(text.as_bytes(), text.len() - kept).len();
-                text.replace_range(start..end, ELLIPSIS);
-            }
+                Some([&text[..start], ELLIPSIS, &text[end..]].concat())
+            });
         }
     }
 
@@ -114,9 +122,16 @@ impl<'a> TextTable<'a> {
             Status::Warning => Yellow.on_default(),
             _ => NORMAL,
         });
+        let mut line = String::new();
         for (index, style) in [FAINT].into_iter().chain(row_styles).enumerate() {
-            let cells: Vec<String> = self.columns.iter().map(|column| column.padded(index)).collect();
-            lines.line(style, &format!("{margin}{}", cells.join(COLUMN_GAP)));
+            margin.clone_into(&mut line);
+            for (position, column) in self.columns.iter().enumerate() {
+                if position > 0 {
+                    line.push_str(COLUMN_GAP);
+                }
+                column.write_padded(index, &mut line);
+            }
+            lines.line(style, &line);
         }
     }
 }
@@ -125,23 +140,37 @@ impl TextColumn {
     fn new(info: ColumnInfo, rows: &[&Cells], all_rows: &[Cells]) -> TextColumn {
         let column_type = info.column_type;
 
-        let mut texts = vec![info.heading.to_owned()];
+        let mut texts = ColumnTexts::default();
+        texts.push(info.heading);
+        let mut digits = String::new();
         for (cell, row) in shown_cells(info, rows, all_rows).zip(rows) {
             let in_file = if info.key == "frame" {
                 row.get("frame_in_file")
             } else {
                 None
             };
-            let text = match (column_type, &cell, in_file) {
-                (_, _, Some(place)) => format!("{} of {}", place.member("frame"), place.member("file")),
-                (ColumnType::Time, Cell::Float(seconds), _) => format!("{seconds:.1} s"),
-                (_, cell, _) => column_type.format(cell),
+            let text = match (column_type, &*cell, in_file) {
+                (_, _, Some(place)) => &format!("{} of {}", place.member("frame"), place.member("file")),
+                (ColumnType::Time, Cell::Float(seconds), _) => &format!("{seconds:.1} s"),
+                (_, Cell::Text(text), _) => &text.text,
+                (_, Cell::Number(number), _) => {
+                    digits.clear();
+                    write_number(*number, &mut digits);
+                    &digits
+                }
+                (_, cell, _) => &column_type.format(cell),
             };
-            texts.push(sanitize(if text.is_empty() { UNKNOWN } else { &text }));
+            match text.as_str() {
+                "" => texts.push(UNKNOWN),
+                plain if is_safe_to_print(plain) => texts.push(plain),
+                other => texts.push(&sanitize(other)),
+            }
         }
-        let room_for = |text: &String| {
-            let is_aligned = text.splitn(2, '@').all(|name| width_of(name) <= MAX_NAME_WIDTH);
-            if is_aligned { width_of(text) } else { MIN_NAME_WIDTH }
+        let room_for = |text: &str| {
+            let width = width_of(text);
+            let is_aligned =
+                width <= MAX_NAME_WIDTH || text.splitn(2, '@').all(|name| width_of(name) <= MAX_NAME_WIDTH);
+            if is_aligned { width } else { MIN_NAME_WIDTH }
         };
         TextColumn {
             info,
@@ -157,35 +186,41 @@ impl TextColumn {
 
     /// Whether each cell is a single name, and not a number or words.
     fn has_names(&self) -> bool {
-        self.is_text() && self.texts[1..].iter().all(|text| !text.contains(' '))
+        self.is_text() && self.texts.iter().skip(1).all(|text| !text.contains(' '))
     }
 
     fn is_empty(&self) -> bool {
-        self.texts[1..]
+        self.texts
             .iter()
-            .all(|text| text == UNKNOWN || (self.info.is_rare && matches!(text.as_str(), "0" | "no")))
+            .skip(1)
+            .all(|text| text == UNKNOWN || (self.info.is_rare && matches!(text, "0" | "no")))
     }
 
     /// Replaces the words that exceed `width` with three dots. Returns whether there were any.
     fn shorten_to(&mut self, width: usize) -> bool {
         self.width = self.width.clamp(MIN_OPEN_WIDTH, width);
         let mut is_shortened = false;
-        for text in self.texts.iter_mut().filter(|text| width_of(text) > width) {
+        self.texts.replace(|text| {
+            if width_of(text) <= width {
+                return None;
+            }
             let word_starts = text.match_indices(' ').map(|(space, _)| space + 1);
             let fitting = word_starts.take_while(|start| width_of(&text[..*start]) + ELLIPSIS.len() <= width);
-            text.replace_range(fitting.last().unwrap_or(0).., ELLIPSIS);
             is_shortened = true;
-        }
+            Some([&text[..fitting.last().unwrap_or(0)], ELLIPSIS].concat())
+        });
         is_shortened
     }
 
-    fn padded(&self, line: usize) -> String {
+    fn write_padded(&self, line: usize, out: &mut String) {
         let text = &self.texts[line];
-        let padding = " ".repeat(self.width.saturating_sub(width_of(text)));
+        let padding = std::iter::repeat_n(' ', self.width.saturating_sub(width_of(text)));
         if self.is_text() {
-            format!("{text}{padding}")
+            out.push_str(text);
+            out.extend(padding);
         } else {
-            format!("{padding}{text}")
+            out.extend(padding);
+            out.push_str(text);
         }
     }
 }

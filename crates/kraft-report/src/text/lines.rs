@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::io::{self, IsTerminal};
 
 use kraft_protocol::util::Timestamp;
+use kraft_protocol::util::text::is_printable_ascii;
 use terminal_size::{Height, Width, terminal_size_of};
 use textwrap::{Options, WordSplitter};
 
@@ -181,6 +182,9 @@ impl Lines {
 
 /// The number of columns that a text takes.
 pub fn width_of(text: &str) -> usize {
+    if is_printable_ascii(text) {
+        return text.len();
+    }
     textwrap::core::display_width(text)
 }
 

@@ -3,9 +3,10 @@
 use std::io;
 
 use super::layout::{TABLE_WIDTH, TextTable};
-use super::lines::{BOLD, FAINT, Lines, NORMAL, Style};
+use super::lines::{BOLD, FAINT, Lines, NORMAL, Style, TimeFormat};
 use super::report::add_not_read;
 use crate::data::event::EVENTS_TABLE;
+use crate::data::report::LogPosition;
 use crate::sections::section::{TableSection, omitted_rows_text};
 use crate::summary::table_names::selected_tables;
 use crate::tables::layouts;
@@ -44,6 +45,9 @@ impl Report {
         let layouts = layouts();
         let mut printed = Vec::new();
         let mut lines = Lines::new(style);
+        if let Some(position) = self.log_position {
+            lines.paragraph(NORMAL, "", &describe_position(position));
+        }
         for (name, is_named) in selected_tables(names)? {
             if name == EVENTS_TABLE {
                 self.write_events(is_named, style, &mut lines, out)?;
@@ -106,12 +110,16 @@ impl Report {
         if self.has_not_read(&[NotReadReason::AnalysisOff]) || self.omitted_rows_of(section) > 0 {
             return "unknown".to_owned();
         }
+        let (part, whole) = match self.log_position {
+            Some(_) => ("records", "this log"),
+            None => ("traffic", "this capture"),
+        };
         if !self.not_read.is_empty() {
-            return "none in the traffic that could be read".to_owned();
+            return format!("none in the {part} that could be read");
         }
         match &self.narrowed_to {
             Some(names) => format!("none for {names}"),
-            None => "none in this capture".to_owned(),
+            None => format!("none in {whole}"),
         }
     }
 
@@ -134,6 +142,18 @@ impl Report {
         add_omitted(self.omitted_rows_of(EVENTS_TABLE), lines);
         Ok(())
     }
+}
+
+/// Says which state of a metadata log the tables show.
+fn describe_position(position: LogPosition) -> String {
+    let mut text = match position.offset {
+        Some(offset) => format!("The state of the cluster at offset {offset} of its metadata log"),
+        None => "The state of the cluster in this snapshot".to_owned(),
+    };
+    if let Some(time) = position.time {
+        text += &format!(", {} UTC", TimeFormat { has_date: true }.millis(time));
+    }
+    text + "."
 }
 
 fn add_omitted(rows: u64, lines: &mut Lines) {

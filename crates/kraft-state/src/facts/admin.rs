@@ -15,6 +15,7 @@ use kraft_protocol::views::{
 };
 
 use super::errors::TopicPartition;
+use super::image::MetadataChange;
 use super::metadata::{named_partitions, resolve_topic};
 use super::quotas::{self, QuotaChange, QuotaEntity};
 use super::replicas::{BrokerIds, read_broker_ids};
@@ -216,6 +217,8 @@ impl ChangeSubject {
 pub struct AdminRequest {
     /// The changes that it asks for, as far as the state follows them.
     pub(crate) changes: Vec<ClusterChange>,
+    /// The feature levels or the removal of a node that it asks for.
+    pub(crate) image_changes: Vec<MetadataChange>,
     /// What it is about, if its response does not tell.
     pub subjects: Subjects,
     /// Stands for the names in it that are hidden, as in a newer version of an API with configs.
@@ -236,12 +239,14 @@ impl AdminRequest {
     /// Reads a request that it [covers](Self::covers).
     pub(crate) fn read(request: StructView, names: &NameTable) -> AdminRequest {
         let is_validation = AnyMessage::from(request).validate_only() == Some(true);
+        let (changes, image_changes) = if is_validation {
+            (Vec::new(), Vec::new())
+        } else {
+            (requested(request, names), MetadataChange::requested(request, names))
+        };
         AdminRequest {
-            changes: if is_validation {
-                Vec::new()
-            } else {
-                requested(request, names)
-            },
+            changes,
+            image_changes,
             subjects: Subjects::of(request, names),
             hidden_names: hidden_names(request),
             is_validation,

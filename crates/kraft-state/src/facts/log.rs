@@ -1,10 +1,9 @@
 //! Reads the records of the metadata log: brokers, feature levels, topics and elections.
 
-use kraft_protocol::bytes::{ByteReader, FieldId, FieldValue, StructView, Tape, TapeEvent, node_events};
-use kraft_protocol::decode::{decode, records};
+use kraft_protocol::bytes::{FieldId, FieldValue, StructView, Tape, TapeEvent, node_events};
+use kraft_protocol::decode::records;
 use kraft_protocol::schema::messages::{FETCH_SNAPSHOT_RESPONSE, LEADER_CHANGE_MESSAGE, VOTERS_RECORD};
 use kraft_protocol::schema::values::{self, enum_name};
-use kraft_protocol::schema::{self, MessageSpec};
 use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable, Timestamp, limits};
 use kraft_protocol::views::{Body, BrokerRegistrationChangeRecord};
 use smallvec::SmallVec;
@@ -15,7 +14,7 @@ use super::registration::{Directories, first_listener};
 const SNAPSHOT_END: FieldId = FETCH_SNAPSHOT_RESPONSE.id_of("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
 
 /// The maximum number of voters that are read per record.
-const MAX_VOTERS: usize = 64;
+pub(super) const MAX_VOTERS: usize = 64;
 
 /// The content of a metadata record or a control record.
 #[derive(Clone, Debug, PartialEq)]
@@ -200,28 +199,6 @@ pub fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<LogEntry>
     entries
 }
 
-/// Decodes the value of a metadata record onto `tape`, if it is valid and of a type that `is_wanted`.
-///
-/// This is for the types that [`entries`] leaves out, because a message may have 100,000 of them.
-pub(crate) fn decode_record<'a>(
-    value: &'a [u8],
-    is_wanted: impl Fn(&MessageSpec) -> bool,
-    tape: &'a mut Tape,
-) -> Option<StructView<'a>> {
-    // A record starts with its frame version, its type and its version. Each known one fits in a byte.
-    let [1, key, version, ref body @ ..] = *value else {
-        return None;
-    };
-    let message = schema::metadata_record(key.into()).filter(|message| is_wanted(message))?;
-    if !message.versions.contains(version.into()) {
-        return None;
-    }
-    tape.clear();
-    let mut reader = ByteReader::from_slice(body);
-    decode(message, version.into(), &mut reader, tape).ok()?;
-    Some(StructView::new(tape.events(), body, message.id))
-}
-
 /// Whether a node on the tape is a metadata record, or a control record about the quorum.
 fn is_record(field: FieldId) -> bool {
     let is_control_record = field.message == LEADER_CHANGE_MESSAGE.id || field.message == VOTERS_RECORD.id;
@@ -301,16 +278,23 @@ fn read_body(view: StructView, names: &NameTable) -> Option<LogRecord> {
 }
 
 fn read_registration_change(record: BrokerRegistrationChangeRecord) -> Option<LogRecord> {
+    let broker = record.broker_id()?;
+    match read_fencing(record) {
+        Some(fenced) => Some(LogRecord::Fenced { broker, fenced }),
+        None if record.in_controlled_shutdown() == Some(1) => Some(LogRecord::ShuttingDown { broker }),
+        None => None,
+    }
+}
+
+/// Whether a record fences its broker or unfences it; `None` if it does neither.
+pub(super) fn read_fencing(record: BrokerRegistrationChangeRecord) -> Option<bool> {
     // The values of Kafka's `BrokerRegistrationFencingChange`.
     const FENCE: i8 = 1;
     const UNFENCE: i8 = -1;
 
-    let broker = record.broker_id()?;
-    let starts_shutdown = record.in_controlled_shutdown() == Some(1);
-    match record.fenced() {
-        Some(FENCE) => Some(LogRecord::Fenced { broker, fenced: true }),
-        Some(UNFENCE) => Some(LogRecord::Fenced { broker, fenced: false }),
-        _ if starts_shutdown => Some(LogRecord::ShuttingDown { broker }),
+    match record.fenced()? {
+        FENCE => Some(true),
+        UNFENCE => Some(false),
         _ => None,
     }
 }

@@ -75,6 +75,8 @@ pub enum RequestInfo {
     HighWatermarks(Box<[TopicPartition]>),
     /// A request of an admin client.
     Admin(Box<AdminRequest>),
+    /// A DescribeLogDirs request for all partitions.
+    AllLogDirs,
 }
 
 impl RequestInfo {

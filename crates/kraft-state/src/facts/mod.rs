@@ -6,6 +6,7 @@ mod cluster_name;
 mod errors;
 pub mod fetch;
 pub mod group;
+pub mod image;
 mod library;
 pub mod log;
 mod message;

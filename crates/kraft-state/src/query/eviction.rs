@@ -31,7 +31,10 @@ impl State {
             ),
             ("failed records", self.ledger.evicted_records()),
             ("brokers or nodes", self.cluster.node_evictions()),
-            ("clusters or their metadata", self.cluster.cluster_evictions()),
+            (
+                "clusters or their metadata",
+                self.cluster.cluster_evictions() + self.images.evicted(),
+            ),
             ("events", self.timeline.changes.evicted()),
         ]
     }

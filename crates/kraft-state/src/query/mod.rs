@@ -16,6 +16,7 @@ mod endpoint;
 mod eviction;
 mod group;
 mod hosts;
+pub(crate) mod image;
 mod ledger;
 pub(crate) mod member_fetches;
 mod partition;

@@ -2,12 +2,12 @@
 
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::records::batch_headers;
+use kraft_protocol::decode::{decode_log_record, log_record_type};
 use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::{FETCH_RESPONSE, PARTITION_CHANGE_RECORD};
 use kraft_protocol::util::{PduRef, Timestamp};
 use kraft_protocol::views::{PartitionChangeRecord, View};
 
-use crate::facts::log::decode_record;
 use crate::facts::{ClusterName, Facts, IsrUpdate, LogEntry, LogRecord, admin};
 use crate::model::cluster::broker::{BrokerStatus, LoggedRegistration};
 use crate::model::cluster::life_cycle::BrokerEvent;
@@ -199,6 +199,9 @@ fn update_process(facts: &Facts, entry: &LogEntry, cluster: ClusterName, is_new:
             if is_new || (broker.logged.is_none() && broker.status != BrokerStatus::Gone) {
                 broker.logged = Some(logged);
             }
+            if is_new {
+                broker.registration_record = Some(facts.id);
+            }
         }
         LogRecord::Fenced { broker, .. } | LogRecord::ShuttingDown { broker } | LogRecord::Unregistered { broker } => {
             brokers.newest_or_add(key.node(broker), cluster, facts.id);
@@ -242,26 +245,29 @@ fn apply_changes(facts: &Facts, batches: &[u8], cluster: ClusterName, state: &mu
     let report = IsrReport::new(IsrSource::Log, facts, state);
     let log = state.cluster.logs.entry(cluster);
     let live_from = log.live_from.unwrap_or(i64::MAX);
-    let mut from = log.next_change_offset;
-    // Changes from before the capture only serve to find out-of-sync replicas, which requires knowing the replicas.
-    if !report.knows_replicas {
-        from = from.max(live_from);
-    }
 
     let mut tape = Tape::new();
-    for batch in batch_headers(batches).filter(|batch| batch.next_offset > from) {
+    for batch in batch_headers(batches) {
         let log = state.cluster.logs.entry(cluster);
-        log.next_change_offset = batch.next_offset;
-        let is_during_shutdown = log.has_shutdown;
         let is_live = batch.next_offset > live_from;
+        // Changes from before the capture only serve to find out-of-sync replicas, which requires knowing the replicas.
+        let is_needed = is_live || report.knows_replicas;
+        let epoch = batch.leader_epoch().unwrap_or(-1).into();
+        if !is_needed || !log.changes.advance_to(batch.next_offset, epoch) {
+            continue;
+        }
+        let is_during_shutdown = log.has_shutdown;
         let is_wanted = |record: &MessageSpec| {
             record.id == PARTITION_CHANGE_RECORD.id || (is_live && admin::RECORDS.contains(&record.id))
         };
 
         let at = written_at(batch.max_timestamp().unwrap_or(-1), facts, state);
         let mut changes = Vec::new();
-        batch.visit_values(None, |_, value, _| {
-            if let Some(record) = decode_record(value, is_wanted, &mut tape) {
+        batch.visit_values(None, |_, _, fields| {
+            if log_record_type(fields, false).is_some_and(is_wanted)
+                && let Some(record) = decode_log_record(fields, false, &mut tape).fields
+            {
+                let record = record.view();
                 match record.cast::<PartitionChangeRecord>() {
                     Some(change) => apply_partition_change(change, is_live, is_during_shutdown, report, at, state),
                     None => admin::add_logged(record, &state.names, &mut changes),

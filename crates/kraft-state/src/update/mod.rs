@@ -16,6 +16,7 @@ mod endpoint;
 mod eviction;
 pub(crate) mod group;
 mod group_history;
+pub mod image;
 pub mod latency;
 mod ledger;
 mod metadata_log;
@@ -205,6 +206,7 @@ fn apply_other(facts: &Facts, state: &mut State) -> RequestInfo {
         Body::MetadataResponse(response) => client::on_metadata_response(facts, response, state),
         Body::InitProducerIdResponse(_) => client::on_init_producer_id_response(facts, state),
         Body::FindCoordinatorResponse(response) => client::on_find_coordinator_response(facts, response, state),
+        Body::DescribeLogDirsRequest(request) if request.topics().is_null() => return RequestInfo::AllLogDirs,
         Body::EndTxnRequest(_) => state.clients.all.entry(facts.client).transaction_end = facts.id,
         Body::ListOffsetsRequest(request) => return progress::on_list_offsets_request(facts, request, state),
         // These offsets may be out of date.

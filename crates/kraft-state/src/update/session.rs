@@ -30,6 +30,7 @@ pub(super) fn on_api_versions_request(facts: &Facts, request: ApiVersionsRequest
 
     let session = &mut state.connection_mut(facts.connection).session;
     session.has_sent_api_versions = true;
+    session.expected_node = request.node_id().filter(|id| *id >= 0);
     session.release = software.and_then(|software| software.release);
     if let Some(software) = software {
         session.software = Some(software.name);
@@ -55,20 +56,23 @@ pub(super) fn on_api_versions_response(facts: &Facts, api_versions: &ApiVersions
         return;
     }
     session.api_versions = Some(api_versions.clone());
+    let is_repeated = std::mem::replace(&mut session.has_discovered_versions, true);
     state.endpoints.servers.all.entry(facts.server).is_kafka_4 = api_versions.is_kafka_4;
 
     if api_versions.is_controller_listener() {
-        on_controller_found(facts, state);
+        on_controller_found(facts, is_repeated, state);
     }
 }
 
 /// Applies an ApiVersions response that lists the APIs of a controller.
-fn on_controller_found(facts: &Facts, state: &mut State) {
+fn on_controller_found(facts: &Facts, is_repeated: bool, state: &mut State) {
     state.record_controller(facts.server, facts.now);
     role::on_controller_found(facts, state);
     let Some(client) = state.clients.all.get_mut(&facts.client) else {
         return;
     };
+    // Java's admin client describes the features with a second request, and may need nothing else.
+    client.is_served |= is_repeated && client.library == Some(Library::Java);
     if !client.is_served {
         let earlier = client.controller_contact.as_deref().map(|(_, responses)| *responses);
         let responses = Occurrences::after(earlier, facts.pdu_ref());
@@ -81,6 +85,7 @@ pub(super) fn on_sasl_handshake_response(facts: &Facts, state: &mut State) {
     state.endpoints.servers.all.entry(facts.server).has_sasl = true;
     let expects_authenticate = facts.version > 0 && facts.error_code() == Some(0);
     let session = &mut state.connection_mut(facts.connection).session;
+    session.has_discovered_versions = false;
     session.sasl_turn = if expects_authenticate {
         Some(SaslTurn::Client)
     } else {

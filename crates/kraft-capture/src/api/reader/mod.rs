@@ -1,5 +1,6 @@
 //! The public entry points for reading capture files.
 
+mod log_files;
 mod searches;
 
 use std::io::{self, BufWriter, Read, Write};
@@ -34,6 +35,7 @@ use crate::file::search_progress::{NameSearchEvent, SearchProgress};
 use crate::file::source::{CaptureSource, SourceFile, files_of, sources_of};
 use crate::file::time_bound::TimeBound;
 use crate::file::time_selection::TimeBounds;
+use crate::log::find_partitions;
 use crate::stream::observer::PduObserver;
 use crate::stream::pipeline::{Pipeline, ProgressHandler, ReadStep, require_complete};
 use crate::stream::processor::FrameProcessor;
@@ -65,8 +67,8 @@ pub fn messages(path: impl AsRef<Path>) -> io::Result<Messages<'static>> {
     Reader::new().file(path).messages()
 }
 
-/// Iterates over the records that clients produce and consume in a capture file. These are the lines of
-/// `kraftshark records`.
+/// Iterates over the records that clients produce and consume in a capture file, or over those in a log segment, a snapshot or
+/// the folder of a partition. These are the lines of `kraftshark records`.
 ///
 /// # Errors
 /// Fails in the same cases as [`report`], and if the capture has no readable record although it may have some, for
@@ -109,6 +111,7 @@ pub struct Reader<'a> {
     has_api_versions: bool,
     skips_charts: bool,
     keeps_departed: bool,
+    lists_all_partitions: bool,
     on_progress: Option<Box<ProgressHandler<'a>>>,
     search_progress: SearchProgress,
 }
@@ -121,6 +124,9 @@ impl<'a> Reader<'a> {
 
     /// Adds a file. Several captures are merged by packet time, and frames are numbered in that order, as by
     /// `mergecap`. A report also has the [file and its own number](kraft_report::FileFrame) for each frame.
+    ///
+    /// For [`records`](Reader::records) and [`log_tables`](Reader::log_tables), it may instead be one of Kafka's log segments or
+    /// snapshots, or the folder of a partition.
     pub fn file(mut self, path: impl AsRef<Path>) -> Self {
         self.sources
             .push(CaptureSource::File(SourceFile::new(path.as_ref().to_owned())));
@@ -230,6 +236,8 @@ impl<'a> Reader<'a> {
 
     /// Limits [`records`](Reader::records) and [`write_messages`](Reader::write_messages) to a topic, given by its name or by
     /// its id in Kafka's form. They fail if it is not in the captures. Call this again to add another topic.
+    ///
+    /// Only with the topic `__cluster_metadata` do the records include the metadata log that nodes fetch.
     pub fn topic(mut self, topic: &str) -> Self {
         self.record_filter.topics.add(topic.to_owned());
         self
@@ -376,6 +384,12 @@ impl<'a> Reader<'a> {
         self
     }
 
+    /// Lets the tables `partitions` and `directories` of a report have all partitions, however many there are.
+    pub fn all_partitions(mut self) -> Self {
+        self.lists_all_partitions = true;
+        self
+    }
+
     /// Reads all captures to their end, and returns the diagnosis.
     ///
     /// # Errors
@@ -474,6 +488,7 @@ impl<'a> Reader<'a> {
     /// Fails in the same cases as [`report`], if a capture is a stream or changes meanwhile, if the target matches nothing, if
     /// payloads are kept and a problem needs more than its own connections, and if `out` or the temporary file cannot be written.
     pub fn extract(mut self, target: &ExtractTarget, mut out: impl Write) -> io::Result<Extract> {
+        self.require_captures()?;
         let inputs = PinnedInputs::new(files_of(&self.sources)?)?;
         self.sources = sources_of(&inputs.files);
         self.times.fix(&self.sources, self.search_progress.clone())?;
@@ -540,6 +555,9 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// Fails in the same cases as [`report`].
     pub fn start_records(mut self) -> io::Result<RecordReader<'a>> {
+        if let Some(partitions) = find_partitions(&self.sources)? {
+            return self.start_log_records(partitions);
+        }
         self.options.scope = AnalysisScope::EXPORT;
         self.record_options.is_live = files_of(&self.sources).is_err();
         let outcomes = self.outcome_search();
@@ -564,6 +582,9 @@ impl<'a> Reader<'a> {
         self.options.scope.skips_idle = true;
         let mut tap = UnfilteredTap::default();
         tap.keeps_departed = self.keeps_departed;
+        if self.lists_all_partitions {
+            tap.list_all();
+        }
         if self.skips_charts {
             tap.skip_charts();
         }
@@ -578,6 +599,7 @@ impl<'a> Reader<'a> {
     /// Fails in the same cases as [`report`].
     #[doc(hidden)]
     pub fn observe<O: PduObserver>(mut self, observer: O) -> io::Result<Pipeline<'a, O>> {
+        self.require_captures()?;
         let mut secrets = TlsSecrets::default();
         secrets.scan_progress = self.search_progress.clone();
         for source in &self.sources {

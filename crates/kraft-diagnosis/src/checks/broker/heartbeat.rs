@@ -68,7 +68,7 @@ fn log_dir_offline(context: &Context, request: BrokerHeartbeatRequest, out: &mut
             directory = Argument::Uuid(id),
             broker = node_id(broker_id(context))
         );
-        let remedy = "Check the broker's log and the disk";
+        let remedy = "Check the broker's log and the disk. To see what was on it: --table directories";
         out.report(
             LOG_DIR_OFFLINE
                 .at(place, cause, remedy)

@@ -7,7 +7,7 @@ use kraft_protocol::util::Endpoint;
 use kraft_state::facts::QuorumContent;
 use kraft_state::raft::{fetches_from_itself, has_waited, is_duplicate_node, log_fetch, silent_voters};
 use kraft_state::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT, STALE};
-use kraft_state::{NodeState, Quorum, Senders, SnapshotFetch, State};
+use kraft_state::{NodeId, NodeState, Quorum, Senders, SnapshotFetch, State};
 
 use super::context::{QuorumContext, node_of, quorum_of, quorum_state_of};
 use crate::checks::twins;
@@ -103,7 +103,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.resolve(&[&MAJORITY_NOT_FETCHING], has_majority);
     out.resolve(&[&SNAPSHOT_FETCH_LOOP, &SNAPSHOT_SLOW], has_snapshot);
     for ((cluster, id), node) in state.cluster.quorums.nodes() {
-        if let Some(failure) = left_at_leader(id, node, state) {
+        if let Some(failure) = left_at_leader(state.node_in(cluster, id), node, state) {
             out.absence(Component::Node(state.node_in(cluster, id)), failure);
         }
     }
@@ -114,12 +114,23 @@ const CHECK_VOTER_IDS: &str = "See its log. If it has controller.quorum.voters, 
     other nodes as they are";
 
 /// The failure of a node that has once disconnected as soon as it was told the leader. A running node stays connected.
-fn left_at_leader(id: i32, node: &NodeState, state: &State) -> Option<Failure> {
+fn left_at_leader(key: NodeId, node: &NodeState, state: &State) -> Option<Failure> {
+    let id = key.id;
     let leader = node.redirected_to.filter(|leader| *leader != id)?;
     if node.served.is_some() || node.stopped_after_redirect_to.is_some() {
         return None;
     }
     let fetch = node.fetches.last?;
+    // A capture on another controller lacks the fetches from the leader, but has the registration that has followed.
+    let registration = state
+        .cluster
+        .brokers
+        .all
+        .get(&key)
+        .and_then(|broker| broker.registration_record);
+    if registration > Some(fetch.request) {
+        return None;
+    }
     let connection = state.connection(fetch.connection);
     let request = state.capture.pdus.pdu_ref(fetch.request)?;
     let closed = state.last_frame_of(connection)?;

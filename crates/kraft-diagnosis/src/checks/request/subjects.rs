@@ -4,10 +4,10 @@
 use foldhash::HashSet;
 use kraft_protocol::schema::messages::{
     ADD_OFFSETS_TO_TXN_REQUEST, ADD_PARTITIONS_TO_TXN_REQUEST, ALTER_SHARE_GROUP_OFFSETS_REQUEST,
-    DELETE_SHARE_GROUP_OFFSETS_REQUEST, END_TXN_REQUEST, OFFSET_DELETE_REQUEST, TXN_OFFSET_COMMIT_REQUEST,
-    UNREGISTER_BROKER_REQUEST, UNREGISTER_CONTROLLER_REQUEST, UPDATE_FEATURES_REQUEST,
+    DELETE_SHARE_GROUP_OFFSETS_REQUEST, DESCRIBE_LOG_DIRS_REQUEST, END_TXN_REQUEST, OFFSET_DELETE_REQUEST,
+    TXN_OFFSET_COMMIT_REQUEST, UNREGISTER_BROKER_REQUEST, UNREGISTER_CONTROLLER_REQUEST, UPDATE_FEATURES_REQUEST,
 };
-use kraft_protocol::util::{Name, NameKind};
+use kraft_protocol::util::{Endpoint, Name, NameKind};
 use kraft_state::facts::{ResponseError, Subject, SubjectResults, Subjects};
 
 use crate::checks::context::Context;
@@ -39,13 +39,16 @@ pub(super) struct RequestScope {
     transactional_id: Option<Name>,
     hidden_names: Option<Subject>,
     is_validation: bool,
+    /// The broker, if each describes only itself.
+    server: Option<Endpoint>,
 }
 
 impl RequestScope {
     /// That of the request of a response; `None` if all requests of its API have the same one.
     pub(super) fn of(context: &Context) -> Option<RequestScope> {
         let admin = context.facts.request_info.admin();
-        if admin.is_none() && !FOR_GROUP_OR_TRANSACTION.contains(&context.facts.kind.key) {
+        let server = (context.facts.kind.key == DESCRIBE_LOG_DIRS_REQUEST.key).then_some(context.facts.server);
+        if admin.is_none() && server.is_none() && !FOR_GROUP_OR_TRANSACTION.contains(&context.facts.kind.key) {
             return None;
         }
         Some(RequestScope {
@@ -53,6 +56,7 @@ impl RequestScope {
             transactional_id: context.requested_id(NameKind::Id),
             hidden_names: admin.and_then(|request| request.hidden_names),
             is_validation: admin.is_some_and(|request| request.is_validation),
+            server,
         })
     }
 

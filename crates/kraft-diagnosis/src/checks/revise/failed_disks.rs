@@ -6,7 +6,7 @@ use kraft_protocol::util::FindingId;
 use kraft_state::{NodeId, State};
 
 use crate::checks::broker::heartbeat::LOG_DIR_OFFLINE;
-use crate::checks::request::errors::REQUESTS_RETRIED;
+use crate::checks::request::errors::{REQUESTS_REJECTED, REQUESTS_RETRIED};
 use crate::{FailureSink, Finalizer};
 
 /// Makes the failed directories of a broker the cause of its storage errors, so that they are one entry.
@@ -22,7 +22,7 @@ pub(in crate::checks) fn at_end(state: &State, out: &mut Finalizer) {
     if failed.is_empty() {
         return;
     }
-    out.add_causes(&[&REQUESTS_RETRIED], |episode, engine| {
+    out.add_causes(&[&REQUESTS_RETRIED, &REQUESTS_REJECTED], |episode, engine| {
         let errors = episode
             .causes
             .iter()

@@ -20,6 +20,20 @@ pub static CONTROL_VALUES: [&MessageSpec; 6] = [
     &VOTERS_RECORD,
 ];
 
+/// The message in the value of a control record of this type; `None` if the type is unknown.
+pub(in crate::decode) fn control_message(control_type: i16) -> Option<&'static MessageSpec> {
+    Some(match control_type {
+        // ABORT and COMMIT.
+        0 | 1 => &END_TXN_MARKER,
+        2 => &LEADER_CHANGE_MESSAGE,
+        3 => &SNAPSHOT_HEADER_RECORD,
+        4 => &SNAPSHOT_FOOTER_RECORD,
+        5 => &KRAFT_VERSION_RECORD,
+        6 => &VOTERS_RECORD,
+        _ => return None,
+    })
+}
+
 impl BatchDecoder<'_, '_> {
     /// Decodes the complete key of a control record, and returns the type of the record.
     pub(super) fn decode_control_key(&mut self, key: LengthPrefix) -> Result<i16, StopReason> {
@@ -42,17 +56,13 @@ impl BatchDecoder<'_, '_> {
     }
 
     /// Decodes the value of a control record. Returns false if its type, or the version of a marker, is unknown.
-    pub(super) fn decode_control_value(&mut self, control_type: i16) -> bool {
-        let message = match control_type {
-            // ABORT and COMMIT.
-            0 | 1 => return self.decode_transaction_marker(),
-            2 => &LEADER_CHANGE_MESSAGE,
-            3 => &SNAPSHOT_HEADER_RECORD,
-            4 => &SNAPSHOT_FOOTER_RECORD,
-            5 => &KRAFT_VERSION_RECORD,
-            6 => &VOTERS_RECORD,
-            _ => return false,
+    pub(in crate::decode) fn decode_control_value(&mut self, control_type: i16) -> bool {
+        let Some(message) = control_message(control_type) else {
+            return false;
         };
+        if message.id == END_TXN_MARKER.id {
+            return self.decode_transaction_marker();
+        }
         let version = self.detect_version(message);
         self.decode_fields(message, version);
         true

@@ -95,7 +95,7 @@ impl RecordCursor {
     /// Calls `visit` for each record of a batch, without copying one that is uncompressed or `kept`. Returns `None` if a record
     /// cannot be read, or if `visit` does.
     #[inline]
-    pub(super) fn visit(
+    pub(in crate::decode) fn visit(
         &mut self,
         batch: &[u8],
         kept: Option<&DecompressedBatches>,

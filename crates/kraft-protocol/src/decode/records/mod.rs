@@ -29,6 +29,7 @@ mod tally;
 
 pub(crate) use self::batch::CHECKSUM_UNVERIFIED;
 pub use self::control::CONTROL_VALUES;
+pub(super) use self::control::control_message;
 pub(super) use self::coordinator::recognize_topic;
 pub use self::count::{ALL_OFFSETS, count_records, wanted_offsets};
 pub(crate) use self::cursor::take_legacy_message;
@@ -41,11 +42,15 @@ pub use self::fields::{
     DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET_DELTA, RECORD, RECORD_BATCH, RECORD_HEADER_VALUE, RECORD_KEY,
     RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_ENTRY, SET_KEY, SET_VALUE,
 };
-pub use self::header::{BatchHeader, CompressedBatch, batch_checksums, batch_headers, has_wrong_checksum};
-pub(crate) use self::header::{RecordFields, take_record};
+pub(crate) use self::header::take_record;
+pub use self::header::{
+    BatchHeader, CompressedBatch, RecordFields, batch_checksums, batch_headers, has_wrong_checksum,
+};
 pub use self::layout::{batch_size, may_start_batch};
 pub(super) use self::offsets::RecordOffsets;
 pub(super) use self::recognize::{MetadataRecognizer, may_contain_secret_record};
-pub use self::recognize::{batch_magic, record_size, starts_like_batch, starts_with_intact_batch};
+pub use self::recognize::{
+    batch_magic, is_secret_metadata_record, record_size, starts_like_batch, starts_with_intact_batch,
+};
 pub(crate) use self::tally::OffsetRange;
 pub use self::tally::RecordTally;

@@ -89,11 +89,10 @@ impl MetadataRecognizer {
     }
 
     fn matches(&self, fields: &RecordFields) -> bool {
-        let (None, Some(value @ [1, record_type, version, content @ ..])) = (fields.key, fields.value) else {
+        let (None, Some([1, record_type, version, content @ ..])) = (fields.key, fields.value) else {
             return false;
         };
-        // Such a record is hidden even if it is damaged, or its version is unknown.
-        if value.len() >= MIN_SECRET_RECORD_SIZE && is_secret_type(*record_type) && *version < 4 {
+        if is_secret_metadata_record(fields) {
             return true;
         }
         let Some(message) = metadata_record_spec((*record_type).into(), (*version).into()) else {
@@ -108,6 +107,15 @@ impl MetadataRecognizer {
         let result = (self.decode_message)(&mut DecodeContext::default(), message, version, &mut reader, &mut tape);
         result.is_ok() && reader.remaining() == 0 && tape.faults().next().is_none()
     }
+}
+
+/// Whether a record starts like a metadata record that can have a secret. Such a record is hidden even if it is damaged, or its
+/// version is unknown.
+pub fn is_secret_metadata_record(fields: &RecordFields) -> bool {
+    let (None, Some(value @ [1, record_type, ..4, ..])) = (fields.key, fields.value) else {
+        return false;
+    };
+    value.len() >= MIN_SECRET_RECORD_SIZE && is_secret_type(*record_type)
 }
 
 fn is_secret_type(record_type: u8) -> bool {

@@ -27,10 +27,14 @@ pub enum NameKind {
     Keyword,
     /// A capture file.
     File,
+    /// A `broker.rack`.
+    Rack,
+    /// The path of a log directory.
+    Path,
 }
 
 impl NameKind {
-    pub(super) const ALL: [NameKind; 10] = {
+    pub(super) const ALL: [NameKind; 12] = {
         use NameKind::*;
         [
             Host,
@@ -43,6 +47,8 @@ impl NameKind {
             ServerMessage,
             Keyword,
             File,
+            Rack,
+            Path,
         ]
     };
 }

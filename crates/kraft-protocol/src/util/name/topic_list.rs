@@ -8,7 +8,7 @@ use data_encoding::BASE64URL_NOPAD;
 use encoding_rs::UTF_8;
 use foldhash::HashMap;
 
-/// The names that the user has given for topic ids.
+/// The names of topic ids that come from a file, and not from a capture.
 #[derive(Clone, Debug, Default)]
 pub struct TopicList(HashMap<[u8; 16], Arc<[u8]>>);
 
@@ -55,6 +55,16 @@ impl TopicList {
             return Err(invalid(text));
         }
         Ok(())
+    }
+
+    /// Adds a topic.
+    pub fn insert(&mut self, id: [u8; 16], name: &[u8]) {
+        self.0.insert(id, name.into());
+    }
+
+    /// Removes a topic, if it is listed.
+    pub fn remove(&mut self, id: [u8; 16]) {
+        self.0.remove(&id);
     }
 
     /// The name of a topic id; `None` if it is not listed.

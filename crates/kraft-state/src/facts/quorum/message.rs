@@ -232,7 +232,7 @@ pub struct PendingQuorumRequest {
 
 /// The first partition of the first topic, or `None` if that topic is not the metadata log. A quorum message has no other
 /// partition.
-pub(super) fn log_partition<'a, T: TopicView<'a>>(mut topics: Array<'a, T>) -> Option<T::Partition> {
+pub(in crate::facts) fn log_partition<'a, T: TopicView<'a>>(mut topics: Array<'a, T>) -> Option<T::Partition> {
     let topic = topics.next()?;
     let [name, id] = topic.name_and_id();
     let name_or_id = name.or(id)?;

@@ -4,6 +4,7 @@ mod message;
 mod requests;
 mod responses;
 
+pub(super) use message::log_partition;
 pub use message::{LeaderAndEpoch, PendingQuorumRequest, QuorumContent, QuorumMessage, Vote, VoterChange};
 pub use requests::preferred_successors;
 pub(crate) use responses::replicas;

@@ -137,6 +137,8 @@ pub struct Broker {
 
     /// The last registration in the metadata log, unless the broker was unregistered since.
     pub logged: Option<LoggedRegistration>,
+    /// The PDU with its last new registration in the metadata log, also if it was unregistered since.
+    pub registration_record: Option<PduId>,
     /// The last accepted registration.
     pub accepted: Option<AcceptedRegistration>,
     /// The last attempt to register.

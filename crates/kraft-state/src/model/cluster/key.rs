@@ -8,7 +8,7 @@ use crate::model::ids::ClusterKey;
 
 /// The maximum number of clusters that are stored. If heartbeats do not reveal their cluster, each connection counts as
 /// one.
-pub(super) const MAX_CLUSTERS: usize = 10_000;
+pub(crate) const MAX_CLUSTERS: usize = 10_000;
 
 /// The keys of all clusters. No entry ever changes. The name table bounds their number, so none is evicted.
 #[derive(Debug, Default)]

@@ -9,11 +9,36 @@ use kraft_protocol::util::{BoundedMap, ConnectionId, Name, PduId, Timestamp};
 use crate::facts::versions::MAX_FEATURES;
 use crate::facts::{LogEntry, LogRecord};
 
+/// The end of the records that were applied.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct AppliedEnd {
+    /// The offset after the last record.
+    next_offset: i64,
+    /// The highest leader epoch of any record; `None` before the first.
+    epoch: Option<i64>,
+}
+
+impl AppliedEnd {
+    /// Whether records that end at `next_offset` were not applied yet. A later leader may reuse offsets that were not committed.
+    fn precedes(self, next_offset: i64, epoch: i64) -> bool {
+        next_offset > self.next_offset || self.epoch.is_some_and(|applied| epoch > applied)
+    }
+
+    /// Moves past records if they are new. Returns whether they were.
+    pub(crate) fn advance_to(&mut self, next_offset: i64, epoch: i64) -> bool {
+        let is_new = self.precedes(next_offset, epoch);
+        if is_new {
+            self.next_offset = next_offset;
+            self.epoch = self.epoch.max(Some(epoch));
+        }
+        is_new
+    }
+}
+
 /// The position up to which a metadata log has been applied. Several replicas fetch the same records.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LogProgress {
-    /// The offset after the last applied record.
-    next_offset: i64,
+    end: AppliedEnd,
     /// The connection of the last applied record, if that was part of a snapshot. All records of a snapshot count as
     /// the same offset, so more of them may follow.
     snapshot_connection: Option<ConnectionId>,
@@ -22,13 +47,13 @@ pub struct LogProgress {
 impl LogProgress {
     /// Whether a record has not been applied yet.
     pub fn is_new(&self, entry: &LogEntry, connection: ConnectionId) -> bool {
-        if entry.offset >= self.next_offset {
+        if self.end.precedes(entry.offset.saturating_add(1), entry.epoch) {
             return true;
         }
         // The record may continue the snapshot that is being applied.
         entry.in_snapshot
             && self.snapshot_connection == Some(connection)
-            && entry.offset.checked_add(1) == Some(self.next_offset)
+            && entry.offset.checked_add(1) == Some(self.end.next_offset)
     }
 
     /// Moves past a record if it is new. Returns whether it was.
@@ -37,7 +62,7 @@ impl LogProgress {
             return false;
         }
         self.snapshot_connection = if entry.in_snapshot { Some(connection) } else { None };
-        self.next_offset = entry.offset.saturating_add(1);
+        self.end.advance_to(entry.offset.saturating_add(1), entry.epoch);
         true
     }
 }
@@ -47,8 +72,8 @@ impl LogProgress {
 pub struct MetadataLog {
     /// The position up to which records have been applied.
     pub progress: LogProgress,
-    /// The offset from which the changes of partitions, topics, configs and ACLs have not been applied yet.
-    pub(crate) next_change_offset: i64,
+    /// The position up to which the changes of partitions, topics, configs and ACLs have been applied.
+    pub(crate) changes: AppliedEnd,
     /// The first captured high watermark. The records before it are the state at that time, and not events.
     pub(crate) live_from: Option<i64>,
     /// Whether any record was applied.

@@ -3,7 +3,7 @@
 pub(crate) mod activity;
 pub(crate) mod broker;
 pub(crate) mod heartbeat;
-mod key;
+pub(crate) mod key;
 pub(crate) mod life_cycle;
 pub(crate) mod listeners;
 pub(crate) mod log;

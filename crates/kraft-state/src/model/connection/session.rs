@@ -26,6 +26,10 @@ pub struct Session {
     pub finalized_features: Option<(PduId, Vec<(Name, i16)>)>,
     /// Whether the client has sent an ApiVersions request. Old clients do not.
     pub has_sent_api_versions: bool,
+    /// The `node.id` that the last of them expects. Another server rejects the request (KIP-1242).
+    pub(crate) expected_node: Option<i32>,
+    /// Whether the server has listed its APIs, and no authentication has begun since.
+    pub(crate) has_discovered_versions: bool,
     /// The version in which the server has encoded UNSUPPORTED_VERSION for ApiVersions, until the client's next request.
     pub api_versions_refusal: Option<i16>,
     /// The APIs that the server supports.

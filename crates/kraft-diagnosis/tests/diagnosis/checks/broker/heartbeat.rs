@@ -26,7 +26,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_and_send(scenario, &heartbeat(1, 7)),
         field: "OfflineLogDirs[0]",
         evidence_frame: None,
-        text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ of broker 1 has failed. Check the broker's log and the disk",
+        text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ of broker 1 has failed. Check the broker's log and the disk. To see what was on it: --table directories",
     },
     Pair {
         rule: "stale_broker_epoch",

@@ -1,0 +1,11 @@
+//! Combines the metadata log and the other messages into the last known state of each cluster.
+
+mod cluster;
+mod directories;
+mod features;
+mod partitions;
+
+pub use cluster::ClusterImage;
+pub use directories::{DirectoryState, LogDirectory};
+pub use features::{FeatureState, NodeSupport};
+pub use partitions::{PartitionHealth, PartitionSummary};
