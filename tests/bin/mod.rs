@@ -5,6 +5,7 @@ mod baseline;
 #[cfg(target_os = "linux")]
 mod capture;
 mod clients;
+mod cluster;
 mod command;
 mod decode;
 mod encode;

@@ -7,6 +7,7 @@ mod headline;
 mod html;
 mod ledger;
 mod mask;
+mod metadata_log;
 mod numbers;
 mod overview;
 mod parts;

@@ -1,0 +1,186 @@
+//! Tests which records of the metadata log count for the tables and for the list, when followers fetch them in any order.
+
+use kafka_protocol::messages::FetchResponse;
+use kafka_protocol::messages::fetch_response::EpochEndOffset;
+use kraft_capture::Reader;
+use kraft_protocol::schema::MessageSpec;
+use kraft_protocol::schema::messages::{PARTITION_RECORD, REGISTER_BROKER_RECORD, TOPIC_RECORD};
+use kraft_protocol::util::limits;
+use kraft_report::{Report, Style};
+use kraft_testing::batches::{METADATA_TOPIC, batch, feature_level, metadata_record, record, unregister};
+use kraft_testing::capture_writer::End;
+use kraft_testing::encoder::encode_json;
+use kraft_testing::produce::framed;
+use kraft_testing::reports::{verbose, written};
+use kraft_testing::scenes::quorum::{log_fetch_request, log_fetch_response};
+use kraft_testing::sessions::{Export, Session, TOPIC_ID};
+use serde_json::{Value as Json, json};
+
+const VERSION: i16 = 12;
+
+fn batch_in_epoch(epoch: i32, offset: i64, values: &[Vec<u8>]) -> Vec<u8> {
+    let records = Vec::from_iter((0..).zip(values).map(|(delta, value)| record(delta, value)));
+    let mut batch = batch(offset, 0, &records);
+    batch[12..16].copy_from_slice(&epoch.to_be_bytes());
+    batch
+}
+
+/// A batch that sets `metadata.version`.
+fn level(epoch: i32, offset: i64, level: i16) -> Vec<u8> {
+    batch_in_epoch(epoch, offset, &[feature_level("metadata.version", level)])
+}
+
+fn record_of(message: &'static MessageSpec, fields: &Json) -> Vec<u8> {
+    metadata_record(message.key as u8, 0, &[&encode_json(message, 0, fields)])
+}
+
+/// A response of node 1 as the leader of `epoch`.
+fn served(epoch: i32, high_watermark: i64, batches: Vec<u8>) -> FetchResponse {
+    log_fetch_response(0, (1, epoch), high_watermark, batches)
+}
+
+/// A capture in which each response goes to another follower. Their ids begin with 2.
+fn capture_of(responses: &[FetchResponse]) -> Vec<u8> {
+    let mut session = Session::new();
+    for (replica, response) in (2..).zip(responses) {
+        session.connection = session.capture.open(40_000 + replica, 9093);
+        let request = log_fetch_request(replica.into(), 0);
+        let request = framed(&session.next_header(1, VERSION), &request, VERSION);
+        session.send(End::Client, &request);
+        session.send(End::Server, &framed(&session.response_header(), response, VERSION));
+    }
+    session.capture.finish()
+}
+
+fn report_of(capture: &[u8]) -> Report {
+    Reader::new().stream("", capture).report().expect("it is a capture")
+}
+
+/// The offset, the epoch and the status of each record, and then the finalized level.
+fn list_and_level(responses: &[FetchResponse]) -> (Vec<String>, String) {
+    let capture = capture_of(responses);
+    let records = Export::of(Reader::new().stream("", &capture[..]).topic(METADATA_TOPIC)).records;
+    let lines = records.iter().map(|record| {
+        format!(
+            "{} {} {}",
+            json!(record.offset),
+            json!(record.leader_epoch),
+            record.status
+        )
+    });
+    (
+        lines.collect(),
+        report_of(&capture).tables["features"][0]["finalized"].to_string(),
+    )
+}
+
+#[test]
+fn a_record_that_several_followers_fetch_is_listed_once_and_only_on_request() {
+    let both = [level(7, 0, 20), level(7, 1, 21)].concat();
+    let responses = [
+        served(7, 0, level(7, 0, 20)),
+        served(7, 1, both.clone()),
+        served(7, 2, both),
+    ];
+    let (lines, level) = list_and_level(&responses);
+    assert_eq!((lines.join(", "), &*level), ("0 7 ok, 1 7 ok".to_owned(), "21"));
+    assert_eq!(
+        Export::of(Reader::new().stream("", &capture_of(&responses)[..])).lines(),
+        [""; 0]
+    );
+}
+
+#[test]
+fn a_record_that_a_later_leader_has_replaced_is_marked_and_changes_no_table() {
+    let other = batch_in_epoch(8, 1, &[unregister(5, 1)]);
+    let first = [level(7, 0, 20), level(7, 1, 21), level(7, 2, 22)].concat();
+    let (lines, level) = list_and_level(&[served(7, 1, first), served(8, 2, other)]);
+    assert_eq!(lines, ["0 7 ok", "1 7 replaced", "1 8 ok", "2 7 replaced"]);
+    assert_eq!(level, "20");
+}
+
+#[test]
+fn a_diverging_epoch_replaces_the_records_after_its_end() {
+    let mut diverging = served(8, 1, Vec::new());
+    diverging.responses[0].partitions[0].diverging_epoch = EpochEndOffset::default().with_epoch(7).with_end_offset(1);
+    let (lines, level) = list_and_level(&[served(7, 1, [level(7, 0, 20), level(7, 1, 21)].concat()), diverging]);
+    assert_eq!((lines.join(", "), &*level), ("0 7 ok, 1 7 replaced".to_owned(), "20"));
+}
+
+#[test]
+fn a_record_above_the_last_high_watermark_is_uncommitted() {
+    let (lines, _) = list_and_level(&[served(7, 1, [level(7, 0, 20), level(7, 1, 21)].concat())]);
+    assert_eq!(lines, ["0 7 ok", "1 7 uncommitted"]);
+}
+
+#[test]
+fn history_that_a_new_node_fetches_later_does_not_undo_newer_records() {
+    let history = [level(7, 0, 20), level(7, 1, 21)].concat();
+    let (lines, level) = list_and_level(&[served(7, 3, level(7, 2, 22)), served(7, 3, history)]);
+    assert_eq!((lines.join(", "), &*level), ("2 7 ok, 0 7 ok, 1 7 ok".to_owned(), "22"));
+}
+
+#[test]
+fn the_brokers_with_the_lowest_maximum_block_an_upgrade_until_they_are_unregistered() {
+    let register = |broker: i32, maximum: i16| {
+        let feature = json!({"Name": "metadata.version", "MinSupportedVersion": 1, "MaxSupportedVersion": maximum});
+        record_of(
+            &REGISTER_BROKER_RECORD,
+            &json!({"BrokerId": broker, "BrokerEpoch": broker, "Features": [feature], "Rack": null}),
+        )
+    };
+    let mut records = vec![
+        feature_level("metadata.version", 19),
+        register(11, 25),
+        register(12, 19),
+        register(13, 21),
+    ];
+    let mut results = Vec::new();
+    for _ in 0..2 {
+        let report = report_of(&capture_of(&[served(
+            7,
+            records.len() as i64,
+            batch_in_epoch(7, 0, &records),
+        )]));
+        let row = &report.tables["features"][0];
+        results.push(format!(
+            "{} ({}) {}",
+            row["highest"], row["highest_release"], row["blocked_by"]
+        ));
+        records.push(unregister(12, 12));
+    }
+    assert_eq!(results, ["19 (3.7-IV4) [12]", "21 (3.9-IV0) [13]"]);
+}
+
+#[test]
+fn a_report_keeps_the_offline_partition_within_its_limit_and_the_table_has_all() {
+    let count = limits::ROWS + 5;
+    let id = TOPIC_ID.to_string();
+    let partition = |index: usize| {
+        let leader = if index == count - 1 { -1 } else { 1 };
+        let fields = json!({"TopicId": id, "PartitionId": index, "Replicas": [1], "Isr": [1], "Leader": leader});
+        record_of(&PARTITION_RECORD, &fields)
+    };
+    let mut records = vec![record_of(&TOPIC_RECORD, &json!({"Name": "orders", "TopicId": id}))];
+    records.extend((0..count).map(partition));
+    let capture = capture_of(&[served(7, records.len() as i64, batch_in_epoch(7, 0, &records))]);
+
+    let report = report_of(&capture);
+    let rows = &report.tables["partitions"];
+    assert_eq!((rows.len(), report.rows_omitted["partitions"]), (limits::ROWS, 5));
+    assert!(rows[0]["partition"] == count as i64 - 1 && rows[0]["state"] == "offline");
+
+    let reader = Reader::new().stream("", &capture[..]).all_partitions();
+    let report = reader.report().expect("it is a capture");
+    let text = written(|out| report.write_tables(&["partitions"], Style::PLAIN, out));
+    assert_eq!(text.lines().filter(|line| line.starts_with("orders ")).count(), count);
+}
+
+#[test]
+fn the_quorum_in_the_overview_has_its_leader_however_many_followers_there_are() {
+    let response = log_fetch_response(0, (3000, 7), 0, Vec::new());
+    let text = verbose(&report_of(&capture_of(&vec![response; 40])));
+    assert!(text.contains("more rows: --table quorum"), "{text}");
+    let is_leader = |line: &str| line.trim_start().starts_with("3000 ") && line.contains("leader");
+    assert!(text.lines().any(is_leader), "{text}");
+}
