@@ -88,6 +88,16 @@ class TheLoads(InFolder):
             lines = kraftshark("records", "--schemas", self.loads.path("registry"), self.loads.path(name)).splitlines()
             self.assertEqual(len({json.loads(line)["payload_type"] for line in lines}), RECORDS[name] // 2)
 
+    def test_the_metadata_loads_have_their_records_and_partitions(self):
+        log = Loads(self.folder, scale=0.03).path("metadata-log")
+        types = [json.loads(line)["payload_type"] for line in kraftshark("records", log).splitlines()]
+        self.assertEqual(len(types), 30_000)
+        self.assertLessEqual({"PartitionRecord", "PartitionChangeRecord", "NoOpRecord"}, set(types))
+        state = json.loads(kraftshark("--json", "--table", "all", self.loads.path("snapshot")))
+        self.assertEqual(state["not_read"], [])
+        self.assertEqual([row["state"] for row in state["tables"]["partitions"]], ["in sync"] * 100)
+        self.assertEqual(sum(row["partition_count"] for row in state["tables"]["directories"]), 300)
+
     def test_the_seed_decides_the_content(self):
         def content(folder, seed):
             return Loads(self.folder / folder, seed, SCALE).path("json").read_bytes()

@@ -13,7 +13,10 @@ RECORDS_PER_MILLISECOND = 20
 
 def varint(number: int) -> bytes:
     """The zigzag encoding of a number that is not negative."""
-    rest = number << 1
+    return unsigned_varint(number << 1)
+
+
+def unsigned_varint(rest: int) -> bytes:
     out = bytearray()
     while rest > 0x7F:
         out.append(rest & 0x7F | 0x80)
@@ -41,17 +44,22 @@ def encode_record(index: int, record: Record) -> bytes:
 
 def encode_batch(records: Sequence[Record], codec: Codec) -> bytes:
     """All of a batch that follows its base offset."""
-    last = len(records) - 1
+    encoded = compress(codec, b"".join(encode_record(index, record) for index, record in enumerate(records)))
+    return encode_records(encoded, len(records), codec, duration=(len(records) - 1) // RECORDS_PER_MILLISECOND)
+
+
+def encode_records(records: bytes, count: int, attributes: int, duration: int) -> bytes:
+    """The same for records that are already encoded, and that span `duration` milliseconds."""
     checked = struct(
-        attributes=int16(codec),
-        last_offset_delta=int32(last),
+        attributes=int16(attributes),
+        last_offset_delta=int32(count - 1),
         base_timestamp=int64(START * 1000),
-        max_timestamp=int64(START * 1000 + last // RECORDS_PER_MILLISECOND),
+        max_timestamp=int64(START * 1000 + duration),
         producer_id=int64(-1),
         producer_epoch=int16(-1),
         base_sequence=int32(-1),
-        count=int32(len(records)),
-        records=compress(codec, b"".join(encode_record(index, record) for index, record in enumerate(records))),
+        count=int32(count),
+        records=records,
     )
     crc: int = google_crc32c.value(checked)
     return sized(struct(leader_epoch=int32(0), magic=int8(2), crc=crc.to_bytes(4, "big"), checked=checked))

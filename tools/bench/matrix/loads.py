@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import BinaryIO
 
-from . import PACKAGE, ROOT, large, wire
+from . import PACKAGE, ROOT, large, metadata, wire
 from .batches import Log
 from .capture import BROKER, Capture
 from .compression import Codec, compress, decompress_zstd
@@ -27,7 +27,9 @@ BATCH_SIZE = 100
 # kafka-dump-log takes the first offset from the name of the file.
 LOG_SEGMENT = "00000000000000000000.log"
 # A load is made again if it is older than one of these modules.
-GENERATORS = "batches capture compression framings large loads pcap protobuf_order records repeat tcp tls wire".split()
+GENERATORS = (
+    "batches capture compression framings large loads metadata pcap protobuf_order records repeat tcp tls wire".split()
+)
 
 
 @dataclass(frozen=True)
@@ -202,6 +204,14 @@ LARGE = {
     "load-test": (large.load_test, 2000),
 }
 
+# Kafka's own files. A record of these counts as a message.
+METADATA = {
+    "metadata-log": (metadata.write_log, 1_000_000),
+    "metadata-log-tenth": (metadata.write_log, 100_000),
+    "snapshot": (metadata.write_snapshot, 100_000),
+    "large-snapshot": (metadata.write_snapshot, 1_000_000),
+}
+
 # The loads with JSON values in compressed batches.
 COMPRESSED = {codec.name.lower(): codec for codec in Codec if codec != Codec.NONE}
 
@@ -233,4 +243,5 @@ LOADS: dict[str, Writer] = {
     "avro-values": bare_values("avro"),
     "protobuf-values": bare_values("protobuf"),
     LOG_SEGMENT: log_segment,
+    **{name: with_count(write, count) for name, (write, count) in METADATA.items()},
 }

@@ -1,6 +1,7 @@
 """The peers that need more than a command line. Each handles as many records as the load of its row has."""
 
 import sys
+import tempfile
 import zipfile
 from pathlib import Path
 
@@ -36,21 +37,41 @@ def python(decoder: str, values: str) -> Command:
     return prepare
 
 
-def dump_log_class(jars: Path) -> str:
-    """Its package depends on the version of Kafka."""
-    for jar in sorted(jars.glob("kafka*.jar")):
+def kafka_tool(context: Context, class_name: str) -> list[str]:
+    """The command that runs a class. Its package depends on the version of Kafka."""
+    if context.kafka_jars is None:
+        raise Missing("it needs --kafka")
+    for jar in sorted(context.kafka_jars.glob("kafka*.jar")):
         with zipfile.ZipFile(jar) as archive:
             for name in archive.namelist():
-                if name.endswith("/DumpLogSegments.class"):
-                    return name.removesuffix(".class").replace("/", ".")
-    raise Missing(f"no jar in {jars} has DumpLogSegments")
+                if name.endswith(f"/{class_name}.class"):
+                    main = name.removesuffix(".class").replace("/", ".")
+                    return [installed("java"), "-cp", str(context.kafka_jars / "*"), main]
+    raise Missing(f"no jar in {context.kafka_jars} has {class_name}")
 
 
 def kafka_dump_log(context: Context) -> Invocation:
-    if context.kafka_jars is None:
-        raise Missing("it needs --kafka")
-    program = [installed("java"), "-cp", str(context.kafka_jars / "*"), dump_log_class(context.kafka_jars)]
+    program = kafka_tool(context, "DumpLogSegments")
     return Invocation([*program, "--print-data-log", "--files", str(context.loads.path(LOG_SEGMENT))])
+
+
+def in_metadata_folder(context: Context, name: str) -> str:
+    """A copy of the load with a path that Kafka's tools accept."""
+    folder = Path(context.cleanup.enter_context(tempfile.TemporaryDirectory())) / "__cluster_metadata-0"
+    folder.mkdir()
+    return str(context.load.copy(folder / name))
+
+
+def kafka_dump_metadata(context: Context) -> Invocation:
+    program = kafka_tool(context, "DumpLogSegments")
+    return Invocation([*program, "--cluster-metadata-decoder", "--files", in_metadata_folder(context, LOG_SEGMENT)])
+
+
+def kafka_metadata_shell(context: Context) -> Invocation:
+    """It only loads the snapshot, and may exit before it has finished that."""
+    program = kafka_tool(context, "MetadataShell")
+    snapshot = in_metadata_folder(context, "00000000000005000000-0000000007.checkpoint")
+    return Invocation([*program, "--snapshot", snapshot, "ls", "/image"])
 
 
 def split(context: Context) -> Invocation:

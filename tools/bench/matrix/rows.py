@@ -177,6 +177,15 @@ def production_sizes() -> Iterator[Row]:
             yield Row(load, task, command, {"a tenth": on_load(f"{load}-tenth", command)})
 
 
+def metadata() -> Iterator[Row]:
+    for arguments in ["records", "records --list"]:
+        tenth = on_load("metadata-log-tenth", kraftshark(arguments))
+        yield command_row("metadata-log", arguments, {"kafka-dump-log": peers.kafka_dump_metadata, "a tenth": tenth})
+    for arguments in ["--table all", "--table all --json", "--table features"]:
+        yield command_row("snapshot", arguments, {"kafka-metadata-shell": peers.kafka_metadata_shell})
+    yield command_row("large-snapshot", "--table all", {"a tenth": on_load("snapshot", kraftshark("--table all"))})
+
+
 def rust_library() -> Iterator[Row]:
     messages = {"messages": kraftshark("messages")}
     for load in ["broker", "json", "wide"]:
@@ -242,6 +251,7 @@ ROWS = [
     *schemas(),
     *batches(),
     *production_sizes(),
+    *metadata(),
     *rust_library(),
     *plugin_trees(),
     *plugin_filters(),

@@ -9,7 +9,7 @@ from pathlib import Path
 from . import process
 from .builds import Build
 from .commands import Command, Context
-from .loads import Loads, key_log_of
+from .loads import METADATA, Loads, key_log_of
 from .process import Invocation, Run
 from .rows import Row
 from .system import Failed, Missing, output_of
@@ -87,8 +87,12 @@ class Bench:
             self.race([ours, *peers.values(), *([new] if new else [])])
         floor = Contestant(self.floor_for(load, ours.best()))
         self.race([floor])
-        messages = 1 if row.load == "request" else count_messages(self.build.kraftshark(), load)
-        return Result(load.stat().st_size, messages, ours.best(), floor.best(), peers, new)
+        return Result(load.stat().st_size, self.messages_in(row.load), ours.best(), floor.best(), peers, new)
+
+    def messages_in(self, load: str) -> int:
+        if load in METADATA:
+            return self.loads.scaled(METADATA[load][1])
+        return 1 if load == "request" else count_messages(self.build.kraftshark(), self.loads.path(load))
 
     def prepare_new(self, row: Row, context: Context, ours: Contestant) -> Contestant | None:
         """Returns None if the row runs the same program for both builds."""
