@@ -110,7 +110,8 @@ pub use query::capture::{CapturedPeers, LastTraffic, Senders};
 pub use query::consumer_lag::CurrentOffsets;
 pub use query::departed::ClientsAndGroups;
 pub use query::image::{
-    ClusterImage, DirectoryState, FeatureState, LogDirectory, NodeSupport, PartitionHealth, PartitionSummary,
+    ClusterImage, DirectoryState, FeatureState, LogDirectory, LoggedOutage, NodeSupport, OutageKind, PartitionHealth,
+    PartitionSummary,
 };
 pub use query::member_fetches::MemberFetches;
 pub use query::raft;

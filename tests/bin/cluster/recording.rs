@@ -230,7 +230,7 @@ fn each_capture_has_the_failed_disk_and_no_false_alarm() {
     let at_controller = ["log_dir_offline", "partition_offline"];
     for (capture, expected) in [
         (CONTROLLER, &at_controller[..]),
-        (OTHER_CONTROLLER, &["partition_offline"]),
+        (OTHER_CONTROLLER, &at_controller),
         (ADMIN, &["request_failed"]),
     ] {
         let report = kraft::report(capture).expect("it is a capture");
@@ -248,4 +248,18 @@ fn each_capture_has_the_failed_disk_and_no_false_alarm() {
         .expect("they are captures");
     let about_disk = |entry: &&kraft::Entry| entry.text.to_lowercase().contains("log director");
     assert_eq!(both.problems.iter().filter(about_disk).count(), 1, "{both}");
+}
+
+/// The disk has failed before the capture. Its broker starts again, so no heartbeat names the directory, and fetches a snapshot.
+#[test]
+fn an_outage_from_before_the_capture_is_a_problem() {
+    let report = kraft::report("captures/cluster/restart-without-disk.pcap.zst").expect("it is a capture");
+    let entries = report.problems.iter().flat_map(kraft::Entry::with_related);
+    let mut found = Vec::from_iter(entries.map(|entry| (entry.rule.as_str(), entry.ongoing)));
+    found.sort_unstable();
+    assert_eq!(
+        found,
+        [("log_dir_offline", true), ("partition_offline", true)],
+        "{report}"
+    );
 }

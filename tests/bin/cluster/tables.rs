@@ -51,25 +51,25 @@ fn a_broker_has_its_rack_its_listeners_and_the_number_of_its_directories() {
 fn a_client_sees_paths_but_no_ids_and_no_level_that_all_nodes_support() {
     expect![[r#"
         Log directories
-        Broker  Address          Id  Path                     State    Count  Partitions
-             -  10.73.0.12:9092  -   /tmp/rec/data/b12/disk2  offline      7  __consumer_offsets-1, __transaction_state-1, ...
-             -  10.73.0.13:9092  -   /tmp/rec/data/b13/disk1  online      11  __consumer_offsets-1, __consumer_offsets-2, ...
-             -  10.73.0.13:9092  -   /tmp/rec/data/b13/disk2  online      10  __consumer_offsets-0, __transaction_state-0, ...
-             -  10.73.0.11:9092  -   /tmp/rec/data/b11/disk1  online      10  __consumer_offsets-1, __consumer_offsets-2, ...
-             -  10.73.0.11:9092  -   /tmp/rec/data/b11/disk2  online      10  __consumer_offsets-0, __transaction_state-1, ...
-             -  10.73.0.12:9092  -   /tmp/rec/data/b12/disk1  online      12  __consumer_offsets-0, __consumer_offsets-2, ...
+        Broker  Id  Path                     State    Count  Partitions
+            12  -   /tmp/rec/data/b12/disk2  offline      7  __consumer_offsets-1, __transaction_state-1, logs-4, orders-1, ...
+            11  -   /tmp/rec/data/b11/disk1  online      10  __consumer_offsets-1, __consumer_offsets-2, ...
+            11  -   /tmp/rec/data/b11/disk2  online      10  __consumer_offsets-0, __transaction_state-1, audit-1, clicks-2, ...
+            12  -   /tmp/rec/data/b12/disk1  online      12  __consumer_offsets-0, __consumer_offsets-2, ...
+            13  -   /tmp/rec/data/b13/disk1  online      11  __consumer_offsets-1, __consumer_offsets-2, ...
+            13  -   /tmp/rec/data/b13/disk2  online      10  __consumer_offsets-0, __transaction_state-0, audit-0, clicks-0, ...
         An id only has its path if the same partitions show both. Otherwise, one directory may have two rows.
         (-v, or verbose in tshark, adds: Partitions)
 
         Features
         Feature                           Finalized  Release  Highest  Blocked by  Supported (nodes)
-        metadata.version                         30  4.3-IV0        -  -           unknown (1, 2, 3, 11, 12, 13)
-        eligible.leader.replicas.version          1  -              -  -           unknown (1, 2, 3, 11, 12, 13)
-        group.version                             1  -              -  -           unknown (1, 2, 3, 11, 12, 13)
-        kraft.version                             1  -              -  -           unknown (1, 2, 3, 11, 12, 13)
-        share.version                             1  -              -  -           unknown (1, 2, 3, 11, 12, 13)
-        streams.version                           0  -              -  -           unknown (1, 2, 3, 11, 12, 13)
-        transaction.version                       2  -              -  -           unknown (1, 2, 3, 11, 12, 13)
+        metadata.version                         30  4.3-IV0        -  -           7-33 (11, 12, 13); unknown (1, 2, 3)
+        eligible.leader.replicas.version          1  -              -  -           0-1 (11, 12, 13); unknown (1, 2, 3)
+        group.version                             1  -              -  -           0-1 (11, 12, 13); unknown (1, 2, 3)
+        kraft.version                             1  -              -  -           0-1 (11, 12, 13); unknown (1, 2, 3)
+        share.version                             1  -              -  -           0-2 (11, 12, 13); unknown (1, 2, 3)
+        streams.version                           0  -              -  -           0-1 (11, 12, 13); unknown (1, 2, 3)
+        transaction.version                       2  -              -  -           0-2 (11, 12, 13); unknown (1, 2, 3)
         Highest is the level that all known nodes support. A registered node counts even if it is down.
     "#]].assert_eq(&output(&["--table", "directories,features", ADMIN]));
 }
@@ -109,4 +109,33 @@ fn masking_covers_paths_racks_and_listeners() {
             assert_eq!(private.iter().find(|text| masked.contains(**text)), None, "{input:?}");
         }
     }
+}
+
+/// The capture begins after the partitions have got their directories. Broker 2 is killed at 20:19:18, and its disk fails later.
+#[test]
+fn a_capture_from_the_middle_keeps_what_it_has_shown_of_a_broker_and_no_more() {
+    const CAPTURE: &str = "captures/cluster/crash-and-disk.pcap.zst";
+    let of_broker_2 = |name, until| {
+        let mut rows = table(name, &["--until", until, CAPTURE]);
+        rows.retain(|row| row["broker"] == 2);
+        rows
+    };
+    let while_down = "2027-01-09 20:19:36Z";
+    assert_eq!(of_broker_2("brokers", while_down)[0]["rack"], "zone-west");
+    let states = Vec::from_iter(
+        of_broker_2("directories", while_down)
+            .into_iter()
+            .map(|row| row["state"].clone()),
+    );
+    assert_eq!(states, [Json::Null, Json::Null]);
+
+    let rows = of_broker_2("directories", "2027-01-09 20:30:00Z");
+    assert_eq!(
+        (rows.len(), rows[0]["id"].as_str()),
+        (2, Some("VLe08SSDHAvtMnIp6DOdFQ"))
+    );
+    assert!(
+        rows[0]["path"].as_str().is_some_and(|path| path.ends_with("/d2b")),
+        "{rows:?}"
+    );
 }

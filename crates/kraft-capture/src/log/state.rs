@@ -147,7 +147,8 @@ impl Loader<'_> {
             offset: snapshot.end_offset().filter(|end| *end > 0).map(|end| end - 1),
             time: snapshot.last_time(),
         };
-        if batches.damage.is_some() {
+        if let Some(damage) = &mut batches.damage {
+            "To begin with an older snapshot, name all other files of the folder".clone_into(&mut damage.remedy);
             let changes = vec![MetadataChange::Unknown];
             self.loaded
                 .image

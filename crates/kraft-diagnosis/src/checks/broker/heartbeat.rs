@@ -6,14 +6,14 @@ use kraft_state::facts::{HeartbeatRequest, HeartbeatResponse, MessageContent, Re
 
 use super::request::place;
 use crate::checks::context::Context;
-use crate::{Argument, Finding, LIKELY, Recorder, node_id, rules, say};
+use crate::{Argument, Finding, LIKELY, Recorder, Sentence, node_id, rules, say};
 
 rules! {
     /// Fires when the broker epoch in a BrokerHeartbeat request differs from the one in that broker's last accepted
     /// registration in the capture. It is harmless if the capture has missed a later registration.
     note STALE_EPOCH = "stale_epoch", Warn, Sequence, "Heartbeat with another broker epoch than the captured registration", can_end;
-    /// Fires when a BrokerHeartbeat request lists a log directory as offline. The directory may have failed before the
-    /// capture began.
+    /// Fires when a BrokerHeartbeat request lists a log directory as offline, or when the whole metadata log shows that a
+    /// broker runs without the directory of some of its replicas. The directory may have failed before the capture began.
     problem LOG_DIR_OFFLINE = "log_dir_offline", Warn, Request, "Log directory has failed";
     /// Fires when a controller rejects a BrokerHeartbeat request with STALE_BROKER_EPOCH, whether or not the broker's
     /// registration was captured.
@@ -63,18 +63,26 @@ fn stale_epoch(context: &Context, request: BrokerHeartbeatRequest, out: &mut Rec
 /// others show that the problem goes on.
 fn log_dir_offline(context: &Context, request: BrokerHeartbeatRequest, out: &mut Recorder) {
     for (id, place) in offline_directories(request) {
-        let cause = say!(
-            "Log directory {directory} of broker {broker} has failed",
-            directory = Argument::Uuid(id),
-            broker = node_id(broker_id(context))
-        );
-        let remedy = "Check the broker's log and the disk. To see what was on it: --table directories";
+        let (cause, remedy) = describe_failed_directory(broker_id(context), id);
         out.report(
             LOG_DIR_OFFLINE
                 .at(place, cause, remedy)
                 .once_per((id, request.broker_epoch())),
         );
     }
+}
+
+/// The text and the remedy for a directory that has failed.
+pub(super) fn describe_failed_directory(broker: i32, id: [u8; 16]) -> (Sentence, &'static str) {
+    let text = say!(
+        "Log directory {directory} of broker {broker} has failed",
+        directory = Argument::Uuid(id),
+        broker = node_id(broker)
+    );
+    (
+        text,
+        "Check the broker's log and the disk. To see what was on it: --table directories",
+    )
 }
 
 /// The heartbeat that a response answers.

@@ -3,6 +3,7 @@
 //! time.
 
 mod duplicates;
+mod earlier_outages;
 mod features;
 mod fencing;
 mod forwarding;
@@ -100,6 +101,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     restarts::at_end(state, out);
     response::at_end(state, out);
     replicas::at_end(state, out);
+    earlier_outages::at_end(state, out);
     forwarding::at_end(out);
     migration::at_end(out);
 }

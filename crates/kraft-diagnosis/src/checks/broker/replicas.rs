@@ -10,12 +10,14 @@ use kraft_state::{ClusterKey, IsrSource, MAX_BROKERS, NodeId, OutOfSyncReplica, 
 use crate::checks::context::Context;
 use crate::checks::words::counted;
 use crate::{
-    Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder, any_of, node_id, rules, say,
+    Component, Detail, Extent, Failure, FailureSink, Finalizer, Location, Persistence, Recorder, any_of, node_id,
+    rules, say,
 };
 
 rules! {
     /// Fires when a change in the metadata log leaves a partition without a leader for more than a brief period.
-    /// Changes between the start of a controlled shutdown and the next unfencing of any broker do not count.
+    /// Changes between the start of a controlled shutdown and the next unfencing of any broker do not count. If the
+    /// capture has the whole log, a partition that has lost its leader earlier counts, too.
     problem PARTITION_OFFLINE = "partition_offline", "Partition has no leader", state;
     /// Fires when a partition change in the metadata log sets the leader recovery state to RECOVERING, which marks a
     /// leader elected from outside the ISR. No records are lost if that replica had them all.
@@ -44,21 +46,7 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
         // A partition with one replica is offline while its broker restarts.
         Some(NO_LEADER) if change.is_during_shutdown => {}
         Some(NO_LEADER) => {
-            let text = say!(
-                "Partition {target} had no leader {long}",
-                target,
-                long = Extent::HowLong
-            );
-            let remedy = "No in-sync replica was available. See kafka-topics.sh --describe --unavailable-partitions";
-
-            let failure = Failure::new(&PARTITION_OFFLINE, at)
-                .saying(text, remedy)
-                .of(incarnation)
-                .in_cluster(cluster);
-            out.failure(
-                partition,
-                failure.lasting(Persistence::Held).normal_for(MIN_SUSTAINED_TIME),
-            );
+            out.failure(partition, no_leader(target, update.topic, cluster, at));
         }
         Some(_) => {
             out.success(partition);
@@ -76,8 +64,8 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
             who,
             target
         );
-        let remedy =
-            "Check that unclean.leader.election.enable is false, and find out why all in-sync replicas were down";
+        let remedy = "Check that unclean.leader.election.enable is false, and find out why all in-sync replicas were down. With \
+            eligible leader replicas, Kafka also elects the last leader in this way after a crash";
 
         let failure = Failure::new(&UNCLEAN_ELECTION, at)
             .saying(text, remedy)
@@ -98,6 +86,22 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
         let failure = Failure::new(&ISR_FLAPS, at).saying(text, remedy).in_cluster(cluster);
         out.past_failure(partition, failure.separate_for(broker).setback());
     }
+}
+
+/// The failure of a partition that has had no leader since a message.
+pub(super) fn no_leader(target: TopicPartition, topic_id: [u8; 16], cluster: ClusterKey, since: Location) -> Failure {
+    let text = say!(
+        "Partition {target} had no leader {long}",
+        target,
+        long = Extent::HowLong
+    );
+    let remedy = "No in-sync replica was available. See kafka-topics.sh --describe --unavailable-partitions";
+    Failure::new(&PARTITION_OFFLINE, since)
+        .saying(text, remedy)
+        .of(Detail::TopicId(topic_id))
+        .in_cluster(cluster)
+        .lasting(Persistence::Held)
+        .normal_for(MIN_SUSTAINED_TIME)
 }
 
 /// Records the replicas that return to an ISR after they had dropped out. Of a broker's overlapping absences, only the

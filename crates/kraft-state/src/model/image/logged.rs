@@ -80,7 +80,16 @@ impl LoggedImage {
     /// Applies a batch of a snapshot that covers the records before `end_offset`.
     pub fn apply_snapshot_batch(&mut self, end_offset: i64, batch: LoggedBatch) {
         self.next_offset = end_offset;
+        let has_brokers = batch
+            .changes
+            .iter()
+            .any(|change| matches!(change, MetadataChange::BrokerRegistered(..)));
         self.apply_changes(batch);
+        if has_brokers {
+            for node in self.nodes.0.values_mut() {
+                node.is_starting = false;
+            }
+        }
     }
 
     fn apply_changes(&mut self, LoggedBatch { changes, frame }: LoggedBatch) {
@@ -154,6 +163,7 @@ impl LoggedImage {
                 if let Some(broker) = self.nodes.restart(NodeRole::Broker, update.broker, frame) {
                     broker.profile = Some(profile);
                     broker.epoch = update.epoch;
+                    broker.is_starting = true;
                 }
                 self.update_broker(update, frame);
             }
@@ -203,7 +213,7 @@ impl LoggedImage {
             return;
         };
         broker.status = match (update.is_fenced, broker.status) {
-            (Some(true), BrokerStatus::ShuttingDown) => BrokerStatus::Gone,
+            (Some(true), BrokerStatus::ShuttingDown | BrokerStatus::Gone) => BrokerStatus::Gone,
             // A snapshot has both flags for a broker that has shut down.
             (Some(true), _) if update.starts_shutdown => BrokerStatus::Gone,
             (Some(true), _) => BrokerStatus::Fenced,
@@ -211,6 +221,8 @@ impl LoggedImage {
             (Some(false), _) => BrokerStatus::Running,
             (None, status) => status,
         };
+        broker.changed_frame = frame;
+        broker.is_starting &= broker.status == BrokerStatus::Fenced;
         broker.online = update.online.as_deref().map(Box::from).or(broker.online.take());
         broker.cordoned = update.cordoned.as_deref().map(Box::from).or(broker.cordoned.take());
     }

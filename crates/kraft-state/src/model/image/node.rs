@@ -31,6 +31,10 @@ pub struct RegisteredNode {
     pub(crate) is_unregistered: bool,
     /// The frame that has first shown this registration, or its removal.
     pub(crate) frame: u32,
+    /// The frame of the last record about a broker.
+    pub(crate) changed_frame: u32,
+    /// Whether the log has the registration of a broker, and no unfencing since. A snapshot does not tell.
+    pub(crate) is_starting: bool,
     /// The directories that have not failed, if the metadata log has listed them after a failure.
     pub(crate) online: Option<Box<[[u8; 16]]>>,
     /// The directories that heartbeats have reported as failed.

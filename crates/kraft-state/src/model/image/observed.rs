@@ -53,8 +53,10 @@ pub(crate) struct DescribedDirectory {
 #[derive(Debug, Default)]
 pub(crate) struct ObservedImage {
     pub(crate) nodes: RegisteredNodes,
-    /// The brokers in the last Metadata response, each with its rack.
-    pub(crate) listed_brokers: Vec<(i32, Option<Name>)>,
+    /// The brokers in the last Metadata response.
+    pub(crate) listed_brokers: Vec<i32>,
+    /// The rack of each broker in the last response that has listed it.
+    pub(crate) racks: Cache<i32, Option<Name>, { limits::BROKERS }>,
     /// A hash of the bytes of that list.
     pub(crate) brokers_digest: u64,
     pub(crate) levels: BTreeMap<Name, UpdatedLevel>,

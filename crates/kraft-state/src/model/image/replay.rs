@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use foldhash::HashSet;
-use kraft_protocol::util::limits;
+use kraft_protocol::util::{PduRef, limits};
 
 use super::logged::{LoggedBatch, LoggedImage};
 use super::sequence::{BatchFate, LogSequence, SettledBatch};
@@ -121,11 +121,40 @@ pub(crate) struct LogReplay {
     pub(crate) sequence: LogSequence<LoggedBatch>,
     pub(crate) settled: SettledLog,
     pub(crate) snapshot: Option<SnapshotLoad>,
-    /// The frame of the last response with the log or its high watermark.
-    pub(crate) last_frame: u32,
+    /// The last response with the log or its high watermark.
+    pub(crate) last_response: Option<PduRef>,
+    /// The highest high watermark in a response.
+    pub(crate) high_watermark: i64,
+    /// The latest responses that had new changes, by their frames.
+    with_changes: BTreeMap<u32, PduRef>,
 }
 
 impl LogReplay {
+    /// The frame of the last response; 0 for a file.
+    pub(crate) fn last_frame(&self) -> u32 {
+        self.last_response.map_or(0, |response| response.frame)
+    }
+
+    /// Records a response that has new changes.
+    pub(crate) fn record_changes(&mut self, response: PduRef) {
+        const MAX_RESPONSES: usize = 10_000;
+        self.with_changes.insert(response.frame, response);
+        if self.with_changes.len() > MAX_RESPONSES {
+            self.with_changes.pop_first();
+        }
+    }
+
+    /// The first response with changes in this frame or later that is still known.
+    pub(crate) fn response_from(&self, frame: u32) -> Option<PduRef> {
+        self.with_changes.range(frame..).next().map(|(_, response)| *response)
+    }
+
+    /// Whether the settled image has all committed records.
+    pub(crate) const fn is_up_to_date(&self) -> bool {
+        let image = &self.settled.image;
+        image.is_complete() && image.next_offset() >= self.high_watermark
+    }
+
     /// The state after all records that were not replaced, including those that were not seen to be committed.
     pub(crate) fn image(&self) -> Cow<'_, LoggedImage> {
         let after_gap = self.settled.after_gap.iter();

@@ -36,7 +36,10 @@ impl State {
         let mut images = BTreeMap::new();
         for (key, replay) in self.images.logs.iter() {
             let image = self.image_in(&mut images, key);
-            if image.replay.is_none_or(|other| other.last_frame < replay.last_frame) {
+            if image
+                .replay
+                .is_none_or(|other| other.last_frame() < replay.last_frame())
+            {
                 image.replay = Some(replay);
             }
         }
@@ -92,7 +95,7 @@ impl ClusterImage<'_> {
 
     /// Whether the log has all records, and was still being fetched at this frame. What it lacks did not exist then.
     pub(super) fn has_whole_log_at(&self, frame: u32) -> bool {
-        self.log.is_complete() && self.replay.is_some_and(|replay| replay.last_frame >= frame)
+        self.log.is_complete() && self.replay.is_some_and(|replay| replay.last_frame() >= frame)
     }
 
     /// The registered brokers, in the order of their ids.
@@ -114,10 +117,13 @@ impl ClusterImage<'_> {
         confirmed.or_else(|| self.state.node_at(address))
     }
 
-    /// The rack of a broker according to the last Metadata response.
+    /// The rack of a broker according to Metadata responses.
     pub fn listed_rack(&self, id: i32) -> Option<Name> {
-        let mut listed = self.observed.iter().rev().flat_map(|observed| &observed.listed_brokers);
-        listed.find(|(broker, _)| *broker == id)?.1
+        *self
+            .observed
+            .iter()
+            .rev()
+            .find_map(|observed| observed.racks.get(&id))?
     }
 
     /// Whether a record about a broker was replaced by a later leader, or belongs to a transaction that was aborted.

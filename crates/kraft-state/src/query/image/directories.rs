@@ -11,6 +11,7 @@ use kraft_protocol::util::{Endpoint, Name, OrderBy};
 
 use super::cluster::ClusterImage;
 use super::partitions::PartitionSummary;
+use crate::ProcessStatus;
 use crate::facts::image::NodeRole;
 use crate::model::cluster::broker::BrokerStatus;
 use crate::model::image::node::RegisteredNode;
@@ -92,7 +93,11 @@ impl ClusterImage<'_> {
             let matches = match_paths(broker, paths, assigned, &by_id);
             let offline_paths = paths.values().filter(|described| described.is_offline).count();
             for (path, described) in paths {
-                let matched = matches.get(path).and_then(|id| by_id.get_mut(&(broker, *id)));
+                let id = matches
+                    .get(path)
+                    .copied()
+                    .or_else(|| match_failed(broker, described, &by_id));
+                let matched = id.and_then(|id| by_id.get_mut(&(broker, id)));
                 let directory = matched.unwrap_or_else(|| {
                     without_id.push_mut(LogDirectory {
                         broker,
@@ -171,16 +176,20 @@ impl ClusterImage<'_> {
             return Some(DirectoryState::Offline);
         }
         let is_cordoned = node?.cordoned.as_ref().is_some_and(|ids| ids.contains(&id));
-        Some(self.working_state(broker, is_cordoned))
+        self.working_state(broker, is_cordoned)
     }
 
-    /// The state of a directory that has worked when it was last seen.
-    fn working_state(&self, broker: Option<i32>, is_cordoned: bool) -> DirectoryState {
-        match broker.map(|id| self.broker_status(id)) {
+    /// The state of a directory that has worked when it was last seen; `None` if its broker has stopped sending heartbeats.
+    fn working_state(&self, broker: Option<i32>, is_cordoned: bool) -> Option<DirectoryState> {
+        let process = broker.and_then(|id| self.state.cluster.brokers.newest_of(self.state.node_in(self.name, id)));
+        let is_silent =
+            process.is_some_and(|id| matches!(self.state.process_status(id), ProcessStatus::SessionEnded(..)));
+        Some(match broker.map(|id| self.broker_status(id)) {
             Some(BrokerStatus::Fenced | BrokerStatus::CatchingUp | BrokerStatus::Gone) => DirectoryState::BrokerFenced,
+            _ if is_silent => return None,
             _ if is_cordoned => DirectoryState::Cordoned,
             _ => DirectoryState::Online,
-        }
+        })
     }
 
     /// Adds the partitions that a broker has given up to the directory that has failed then, if that was only one.
@@ -243,7 +252,7 @@ impl ClusterImage<'_> {
         if described.is_offline && !has_restarted {
             directory.state = Some(DirectoryState::Offline);
         } else if directory.state.is_none() && !has_restarted && !has_failure {
-            directory.state = Some(self.working_state(directory.broker, described.is_cordoned));
+            directory.state = self.working_state(directory.broker, described.is_cordoned);
         }
         if !directory.has_all_partitions {
             self.add_partitions(described.partitions.iter().copied(), directory);
@@ -260,6 +269,25 @@ fn assigned_partitions<'a>(partitions: &'a [PartitionSummary]) -> HashMap<(Name,
     assigned
         .map(|partition| ((partition.topic, partition.index), partition))
         .collect()
+}
+
+/// The id of a failed path, if the broker has given up some of its partitions, and no others, when that id has failed.
+fn match_failed(broker: Option<i32>, described: &DescribedDirectory, by_id: &DirectoriesById) -> Option<[u8; 16]> {
+    if broker.is_none() || !described.is_offline {
+        return None;
+    }
+    let mut own = by_id.range((broker, [0; 16])..=(broker, [0xff; 16]));
+    let (&(_, id), _) = own.find(|(_, directory)| {
+        let is_candidate = directory.state == Some(DirectoryState::Offline) && directory.path.is_none();
+        let partitions = &directory.partitions;
+        is_candidate
+            && !directory.has_all_partitions
+            && !partitions.is_empty()
+            && partitions
+                .iter()
+                .all(|partition| described.partitions.contains(partition))
+    })?;
+    Some(id)
 }
 
 /// The id of each path for which its partitions prove it: they are all assigned to that id, and those of no other path are.

@@ -125,7 +125,7 @@ impl ClusterImage<'_> {
         nodes.extend(voters.iter().map(|id| ((NodeRole::Controller, *id), None)));
         if !self.log.is_complete() {
             let listed = self.observed.iter().flat_map(|observed| &observed.listed_brokers);
-            nodes.extend(listed.map(|(id, _)| ((NodeRole::Broker, *id), None)));
+            nodes.extend(listed.map(|id| ((NodeRole::Broker, *id), None)));
             for (node, broker) in state.cluster.brokers.all.iter() {
                 let has_session = broker.running_at.is_some() && broker.status != BrokerStatus::Unknown;
                 if has_session && state.final_cluster_name(node.cluster) == self.name {

@@ -1,10 +1,11 @@
 //! Follows the metadata log and its snapshots.
 
 use kraft_net::{ChunkBeginning, bytes_to_complete_batch};
-use kraft_protocol::decode::records::batch_headers;
+use kraft_protocol::decode::records::{BatchHeader, batch_headers};
+use kraft_protocol::util::NameTable;
 
 use crate::facts::Facts;
-use crate::facts::image::{LogFetch, MetadataChange, SnapshotPart};
+use crate::facts::image::{ChangeReader, LogFetch, MetadataChange, SnapshotPart};
 use crate::model::ids::ClusterKey;
 use crate::model::image::Images;
 use crate::model::image::logged::{LoggedBatch, LoggedImage};
@@ -16,6 +17,14 @@ fn cluster_of(facts: &Facts, state: &State) -> Option<ClusterKey> {
     Some(state.cluster_key(cluster))
 }
 
+/// Kafka never compresses its metadata log, so such a batch is not worth the cost of decompressing it once more.
+fn read_changes(batch: &BatchHeader, reader: &mut ChangeReader, names: &NameTable) -> Vec<MetadataChange> {
+    if batch.codec_of_any_format().is_some() {
+        return vec![MetadataChange::Unknown];
+    }
+    reader.read(batch, names)
+}
+
 pub(super) fn on_fetch_response(facts: &Facts, state: &mut State) {
     let (Some(cluster), Some(fetch)) = (cluster_of(facts, state), LogFetch::read(facts.message)) else {
         return;
@@ -24,11 +33,14 @@ pub(super) fn on_fetch_response(facts: &Facts, state: &mut State) {
         logs, profiles, reader, ..
     } = &mut state.images;
     let log = logs.entry(cluster);
-    log.last_frame = facts.frame;
+    log.last_response = Some(facts.pdu_ref());
+    log.high_watermark = log.high_watermark.max(fetch.high_watermark);
+    let mut has_changes = false;
     log.sequence.add(
         &fetch,
         |batch| {
-            let changes = reader.read(batch, &state.names);
+            let changes = read_changes(batch, reader, &state.names);
+            has_changes |= !changes.is_empty();
             for change in &changes {
                 if let MetadataChange::BrokerRegistered(profile, update) = change {
                     let process = (cluster.node(update.broker), profile.incarnation);
@@ -42,6 +54,9 @@ pub(super) fn on_fetch_response(facts: &Facts, state: &mut State) {
         },
         |batch| log.settled.add(batch),
     );
+    if has_changes {
+        log.record_changes(facts.pdu_ref());
+    }
 }
 
 /// Applies a chunk of a snapshot. A snapshot only counts once all its chunks were seen.
@@ -79,7 +94,7 @@ pub(super) fn on_snapshot_response(facts: &Facts, state: &mut State) {
         let changes = if batch.is_corrupt() {
             vec![MetadataChange::Unknown]
         } else {
-            state.images.reader.read(&batch, &state.names)
+            read_changes(&batch, &mut state.images.reader, &state.names)
         };
         let frame = facts.frame;
         load.image
@@ -87,7 +102,8 @@ pub(super) fn on_snapshot_response(facts: &Facts, state: &mut State) {
     }
     load.position += part.bytes.len() as i64;
     if let Some(load) = log.snapshot.take_if(|load| load.position >= part.size) {
-        log.last_frame = facts.frame;
+        log.last_response = Some(facts.pdu_ref());
+        log.record_changes(facts.pdu_ref());
         log.settled.restart_from(load.image);
     }
 }

@@ -163,9 +163,12 @@ pub(super) fn on_metadata(facts: &Facts, response: MetadataResponse, state: &mut
     if std::mem::replace(&mut observed.brokers_digest, digest) == digest {
         return;
     }
-    let brokers = response.brokers().take(limits::BROKERS).filter_map(|broker| {
-        let rack = broker.rack().map(|rack| names.intern(NameKind::Rack, rack));
-        Some((broker.node_id()?, rack))
-    });
-    observed.listed_brokers = brokers.collect();
+    observed.listed_brokers.clear();
+    for broker in response.brokers().take(limits::BROKERS) {
+        let Some(id) = broker.node_id() else { continue };
+        observed.listed_brokers.push(id);
+        observed
+            .racks
+            .insert(id, broker.rack().map(|rack| names.intern(NameKind::Rack, rack)));
+    }
 }
