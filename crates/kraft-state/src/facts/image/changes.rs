@@ -15,7 +15,6 @@ use kraft_protocol::views::{Body, BrokerRegistrationChangeRecord, ConfigRecord};
 use super::placement::Placement;
 use super::profile::{NodeProfile, NodeRole};
 use crate::facts::log::{MAX_VOTERS, VoterIds, read_fencing};
-use crate::facts::registration::Directories;
 use crate::facts::versions::MAX_FEATURES;
 
 /// The name of the config with the minimum size of the ISR.
@@ -63,12 +62,12 @@ pub struct BrokerUpdate {
     pub(crate) is_fenced: Option<bool>,
     pub(crate) starts_shutdown: bool,
     /// The directories that remain after others have failed.
-    pub(crate) online: Option<Directories>,
+    pub(crate) online: Option<Box<[[u8; 16]]>>,
     /// The directories that get no new partitions (KIP-1066).
-    pub(crate) cordoned: Option<Directories>,
+    pub(crate) cordoned: Option<Box<[[u8; 16]]>>,
 }
 
-/// The effect of a record on the state of its cluster.
+/// The effect of a record on the state of its cluster. Its large parts are boxed, because many changes may wait for their commit.
 #[derive(Clone, Debug)]
 pub enum MetadataChange {
     /// A broker has registered, and this is its first state.
@@ -88,9 +87,9 @@ pub enum MetadataChange {
     /// The topic with this id was deleted.
     TopicRemoved([u8; 16]),
     /// A partition of the topic with this id was created.
-    Partition([u8; 16], i32, Placement),
+    Partition([u8; 16], i32, Box<Placement>),
     /// A partition of the topic with this id has changed.
-    PartitionChanged([u8; 16], i32, Placement),
+    PartitionChanged([u8; 16], i32, Box<Placement>),
     /// `min.insync.replicas` was set or removed, for a topic or else for the cluster.
     MinIsr(Option<Name>, Option<i32>),
     /// The partitions of a topic, or else of all topics, no longer have eligible leaders.
@@ -165,11 +164,11 @@ fn read_partition_change(record: StructView, names: &NameTable) -> Option<Metada
             let mut placement = Placement::read(record.into());
             // An empty list is left out.
             placement.eligible.get_or_insert_default();
-            MetadataChange::Partition(record.topic_id()?, record.partition_id()?, placement)
+            MetadataChange::Partition(record.topic_id()?, record.partition_id()?, placement.into())
         }
         Body::PartitionChangeRecord(record) => {
             let placement = Placement::read(record.into());
-            MetadataChange::PartitionChanged(record.topic_id()?, record.partition_id()?, placement)
+            MetadataChange::PartitionChanged(record.topic_id()?, record.partition_id()?, placement.into())
         }
         Body::TopicRecord(record) => {
             MetadataChange::Topic(record.topic_id()?, names.intern(NameKind::Topic, record.name()?))
@@ -255,7 +254,7 @@ fn read_node_change(record: StructView, names: &NameTable) -> Option<MetadataCha
 }
 
 fn read_broker_update(record: BrokerRegistrationChangeRecord) -> Option<BrokerUpdate> {
-    let online: Directories = record.log_dirs().take(REGISTRATION_ENTRIES).collect();
+    let online: Box<[_]> = record.log_dirs().take(REGISTRATION_ENTRIES).collect();
     let cordoned = record.cordoned_log_dirs();
     Some(BrokerUpdate {
         broker: record.broker_id()?,

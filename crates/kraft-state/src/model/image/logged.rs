@@ -112,7 +112,7 @@ impl LoggedImage {
     fn follow_failover(
         &mut self,
         change: &MetadataChange,
-        preceding: &mut Vec<([u8; 16], i32, Placement)>,
+        preceding: &mut Vec<([u8; 16], i32, Box<Placement>)>,
         frame: u32,
     ) {
         if let MetadataChange::PartitionChanged(topic, index, placement) = change {
@@ -187,7 +187,7 @@ impl LoggedImage {
                 let gaps = self.gaps;
                 if let Some(partition) = self.partition(topic, index, &placement, frame) {
                     *partition = PlacedPartition {
-                        placement,
+                        placement: *placement,
                         frame,
                         leader_frame: frame,
                         directories_frame: frame,
@@ -198,7 +198,7 @@ impl LoggedImage {
             MetadataChange::PartitionChanged(topic, index, change) => {
                 let gaps = self.gaps;
                 if let Some(partition) = self.partition(topic, index, &change, frame) {
-                    change_partition(partition, change, gaps, frame);
+                    change_partition(partition, *change, gaps, frame);
                 }
             }
             MetadataChange::MinIsr(topic, value) => drop(self.min_isr.insert(topic, (value, frame))),
@@ -223,8 +223,8 @@ impl LoggedImage {
         };
         broker.changed_frame = frame;
         broker.is_starting &= broker.status == BrokerStatus::Fenced;
-        broker.online = update.online.as_deref().map(Box::from).or(broker.online.take());
-        broker.cordoned = update.cordoned.as_deref().map(Box::from).or(broker.cordoned.take());
+        broker.online = update.online.or(broker.online.take());
+        broker.cordoned = update.cordoned.or(broker.cordoned.take());
     }
 
     fn add_topic(&mut self, id: [u8; 16], name: Option<Name>, frame: u32) {

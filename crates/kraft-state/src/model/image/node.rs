@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use kraft_protocol::util::limits;
 
-use crate::facts::Directories;
 use crate::facts::image::{NodeProfile, NodeRole};
 use crate::model::cluster::broker::BrokerStatus;
 
@@ -13,7 +12,7 @@ use crate::model::cluster::broker::BrokerStatus;
 #[derive(Clone, Debug)]
 pub(crate) struct DirectoryFailure {
     /// The directories that have remained.
-    pub(crate) remaining: Directories,
+    pub(crate) remaining: Box<[[u8; 16]]>,
     /// Each partition, as its topic id and its index.
     pub(crate) partitions: Vec<([u8; 16], i32)>,
 }
