@@ -355,12 +355,14 @@ fn each_table_of_the_json_has_a_window_with_its_rows_and_its_verbose_columns() {
         headings += &format!("{name}: {}\n", Vec::from_iter(columns.into_keys()).join(", "));
     }
     expect_test::expect![[r#"
-        brokers: Address, Attempts, Broker, Cluster, Heartbeats, Last seen (s), Longest gap (ms), Metadata offset, State, Status
+        brokers: Address, Attempts, Broker, Cluster, Directories, Heartbeats, Last seen (s), Listeners, Longest gap (ms), Metadata offset, Rack, State, Status
         clients: Address, Authentication, Bytes received, Bytes sent, Client, Compression ratio, Connections, Idempotent, Max open, Records/batch, Requests, Requests by API, Software, Status, Throttled (ms), Transactional, User
         consumed: Client, Cluster, Delivered, Delivered again, Log end, Partition, Position, Skipped
         consumers: Aborted, Bytes, Client, Client address, Cluster, Delivered again, Fetches, Isolation, Last fetch (s), Max wait (ms), Member of, Min bytes, Pause (ms), Received, Skipped, Status, Topic, Unfetched, With records
+        directories: Address, Broker, Cluster, Count, Id, Partitions, Path, State
         errors: API, Client, Error, First (s), Forwarded by, Last (s), Message, Resource, Responses, Server, Status
         failed_connections: Address, Attempts, First seen (s), Last seen (s), Recovered, State, Status
+        features: Blocked by, Cluster, Feature, Finalized, Highest, Highest release, Release, Supported (nodes)
         groups: Assignor, Cluster, Coordinator, Generation, Group, Lag, Lag known in, Members seen at end, Partitions, Protocol, Rebalances, State, Status
         latency: Broker, Client, Main phases, Queue time (ms), RTT (ms), Requests, Role, Service time (ms)
         latency_by_api: API, Max (ms), Requests, Role, p50 (ms), p99 (ms)
@@ -368,6 +370,7 @@ fn each_table_of_the_json_has_a_window_with_its_rows_and_its_verbose_columns() {
         ledger: Acked, Again, Cluster, Delivered, Duplicated, Group, Lost, Maybe duplicated, Partition, Sent, Skipped, Status, Unknown, Visible
         members: Assignment, Client, Client address, Cluster, Group, Instance id, Last (s), Rebalance timeout (ms), Session timeout (ms), State, Status, Subscription
         offsets: Cluster, Committed, Group, Lag, Last advance (s), Last fetch (s), Log end, Owner, Partition, Position, Status
+        partitions: Cluster, Directories, Eligible, Epoch, ISR, Leader, Min ISR, Partition, Replicas, State, Topic
         produced: Acked, Client, Cluster, Got error, Partition, Sent
         producers: Acked, Acks, Age at send (ms), Batch size, Bytes, Client, Client address, Cluster, Compression, Got error, Last (s), Latency (ms), Records/request, Sent, Status, Topic
         quorum: Address, Cluster, Epoch, Lag, Last seen (s), Log end, Node, State, Status, Votes requested

@@ -339,7 +339,8 @@ fn a_table_lists_what_was_not_read() {
 fn an_unknown_table_is_an_error_that_names_the_others() {
     let error = tshark_report(Path::new(OLD_BROKER)).write_tables(&["nodes"], Style::PLAIN, &mut io::sink());
     let expected = "There is no table nodes, only clients, errors, producers, ledger, consumers, groups, members, offsets, \
-                    rebalances, topics, brokers, quorum, replication, servers, latency, events and all";
+                    rebalances, topics, brokers, quorum, features, directories, partitions, replication, servers, \
+                    latency, events and all";
     assert_eq!(error.expect_err("the table should not exist").to_string(), expected);
 }
 

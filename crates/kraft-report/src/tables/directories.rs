@@ -9,7 +9,7 @@ use crate::data::cell::{Cell, ColumnType, WHOLE_LIST};
 use crate::sections::columns::{data, integer, named, word};
 use crate::sections::menu::Submenu;
 use crate::sections::rows::{Column, MAX_NESTED_CELLS, MAX_ROWS, Row, TableContext, to_integer};
-use crate::sections::section::Shown::Main;
+use crate::sections::section::Shown::{IfRoom, Main};
 use crate::sections::section::{CLUSTER, InOverview, RowRank, TableSection};
 use crate::sections::shared_texts::SharedText;
 
@@ -44,13 +44,13 @@ impl Row for DirectoryRow {
         }),
         named("path", "Path", Main(5), |row, _| Some(row.directory.path?.into())),
         word(STATE, "State", Main(6), |row, _| Some(row.directory.state?.name())),
-        integer("partition_count", "Count", Main(7), |row, _| {
+        integer("partition_count", "Count", IfRoom(1), |row, _| {
             to_integer(row.partition_count?)
         }),
         data(
             "partitions",
             "Partitions",
-            Main(8),
+            IfRoom(2),
             WHOLE_LIST,
             DirectoryRow::partitions,
         )

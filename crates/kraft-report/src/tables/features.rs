@@ -13,7 +13,7 @@ use crate::data::cell::{Cell, ColumnType, Keys, PLAIN_LIST, keys};
 use crate::sections::columns::{data, integer, named, word};
 use crate::sections::menu::Submenu;
 use crate::sections::rows::{Column, Row, TableContext, to_integer};
-use crate::sections::section::Shown::Main;
+use crate::sections::section::Shown::{IfRoom, Main};
 use crate::sections::section::{CLUSTER, InOverview, RowRank, TableSection};
 
 const BLOCKERS: &str = "blocked_by";
@@ -45,18 +45,17 @@ impl Row for FeatureRow {
         })
         .optional(),
         integer("highest", "Highest", Main(5), |row, _| to_integer(row.feature.highest?)),
-        word("highest_release", "Its release", Main(6), |row: &Self, state| {
+        word("highest_release", "Highest release", IfRoom(1), |row: &Self, state| {
             row.release(row.feature.highest?, state)
-        })
-        .optional(),
-        data(BLOCKERS, "Blocked by", Main(7), PLAIN_LIST, |row, _| {
+        }),
+        data(BLOCKERS, "Blocked by", Main(6), PLAIN_LIST, |row, _| {
             let ids = row.feature.blockers.iter();
             ids.map(|id| Cell::Number((*id).into())).collect()
         }),
         data(
             "nodes",
             "Supported (nodes)",
-            Main(8),
+            IfRoom(2),
             ColumnType::List(format_ranges),
             |row: &Self, context| {
                 let nodes = row.feature.nodes.iter();
