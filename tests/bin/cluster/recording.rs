@@ -195,9 +195,10 @@ fn dumped_records() -> Vec<(String, Option<String>, Json)> {
 fn the_list_is_that_of_kafka_dump_log_without_the_secrets() {
     for input in [LOG, CONTROLLER, OTHER_CONTROLLER] {
         let lines = parse_lines(&output(&["records", "--topic", "__cluster_metadata", input]));
-        assert_eq!(lines.len(), 172, "{input}");
+        let dumped = dumped_records();
+        assert_eq!((lines.len(), dumped.len()), (172, 172), "{input}");
         let mut hidden = Vec::new();
-        for (line, (position, kind, mut dumped)) in lines.iter().zip(dumped_records()) {
+        for (line, (position, kind, mut dumped)) in lines.iter().zip(dumped) {
             assert_eq!(
                 format!("{} {} {}", line["offset"], line["ts"], line["leader_epoch"]),
                 position
@@ -254,6 +255,12 @@ fn each_capture_has_the_failed_disk_and_no_false_alarm() {
 #[test]
 fn an_outage_from_before_the_capture_is_a_problem() {
     let report = kraft::report("captures/cluster/restart-without-disk.pcap.zst").expect("it is a capture");
+    assert!(
+        report
+            .to_string()
+            .contains("Broker 2 runs without log directory VLe08SSDHAvtMnIp6DOdFQ"),
+        "{report}"
+    );
     let entries = report.problems.iter().flat_map(kraft::Entry::with_related);
     let mut found = Vec::from_iter(entries.map(|entry| (entry.rule.as_str(), entry.ongoing)));
     found.sort_unstable();

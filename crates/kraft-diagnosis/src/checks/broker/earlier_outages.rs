@@ -3,9 +3,9 @@
 use kraft_state::thresholds::STALE;
 use kraft_state::{LoggedOutage, OutageKind, State};
 
-use super::heartbeat::{LOG_DIR_OFFLINE, describe_failed_directory};
+use super::heartbeat::LOG_DIR_OFFLINE;
 use super::replicas::{PARTITION_OFFLINE, no_leader};
-use crate::{Component, Detail, Failure, FailureSink, Finalizer, Persistence};
+use crate::{Argument, Component, Detail, Failure, FailureSink, Finalizer, Persistence, node_id, say};
 
 /// The number of partitions that get an episode. A report folds them into one entry.
 const MAX_PARTITIONS: usize = 1000;
@@ -35,7 +35,14 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
                 }
             }
             OutageKind::MissingDirectory(broker, id) => {
-                let (text, remedy) = describe_failed_directory(broker.id, id);
+                // The disk need not have failed: it may be unmounted, or missing from `log.dirs`.
+                let text = say!(
+                    "Broker {broker} runs without log directory {directory}, to which some of its replicas are assigned",
+                    broker = node_id(broker.id),
+                    directory = Argument::Uuid(id)
+                );
+                let remedy =
+                    "Check the broker's log, the disk and log.dirs. To see what was on it: --table directories";
                 let failure = Failure::new(&LOG_DIR_OFFLINE, last).since(first).saying(text, remedy);
                 out.failure(
                     Component::Broker(broker),

@@ -6,7 +6,7 @@ use kraft_state::facts::{HeartbeatRequest, HeartbeatResponse, MessageContent, Re
 
 use super::request::place;
 use crate::checks::context::Context;
-use crate::{Argument, Finding, LIKELY, Recorder, Sentence, node_id, rules, say};
+use crate::{Argument, Finding, LIKELY, Recorder, node_id, rules, say};
 
 rules! {
     /// Fires when the broker epoch in a BrokerHeartbeat request differs from the one in that broker's last accepted
@@ -63,26 +63,18 @@ fn stale_epoch(context: &Context, request: BrokerHeartbeatRequest, out: &mut Rec
 /// others show that the problem goes on.
 fn log_dir_offline(context: &Context, request: BrokerHeartbeatRequest, out: &mut Recorder) {
     for (id, place) in offline_directories(request) {
-        let (cause, remedy) = describe_failed_directory(broker_id(context), id);
+        let cause = say!(
+            "Log directory {directory} of broker {broker} has failed",
+            directory = Argument::Uuid(id),
+            broker = node_id(broker_id(context))
+        );
+        let remedy = "Check the broker's log and the disk. To see what was on it: --table directories";
         out.report(
             LOG_DIR_OFFLINE
                 .at(place, cause, remedy)
                 .once_per((id, request.broker_epoch())),
         );
     }
-}
-
-/// The text and the remedy for a directory that has failed.
-pub(super) fn describe_failed_directory(broker: i32, id: [u8; 16]) -> (Sentence, &'static str) {
-    let text = say!(
-        "Log directory {directory} of broker {broker} has failed",
-        directory = Argument::Uuid(id),
-        broker = node_id(broker)
-    );
-    (
-        text,
-        "Check the broker's log and the disk. To see what was on it: --table directories",
-    )
 }
 
 /// The heartbeat that a response answers.
