@@ -100,7 +100,7 @@ fn secrets_stay_hidden_under_any_name() {
 }
 
 #[test]
-fn the_list_has_names_in_place_of_ids_also_from_before_its_first_segment() {
+fn the_list_has_names_in_place_of_ids_also_from_before_the_selected_time() {
     let line = "   149  2027-01-09 19:23:13.642  epoch 1  PartitionChangeRecord: orders-2, leader 13, isr [13, 11]\n";
     assert!(output(&["records", "--list", LOG]).contains(line));
     let selected = output(&["records", "--list", "--since", "2027-01-09 19:23:13Z", LOG]);

@@ -103,8 +103,9 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.resolve(&[&MAJORITY_NOT_FETCHING], has_majority);
     out.resolve(&[&SNAPSHOT_FETCH_LOOP, &SNAPSHOT_SLOW], has_snapshot);
     for ((cluster, id), node) in state.cluster.quorums.nodes() {
-        if let Some(failure) = left_at_leader(state.node_in(cluster, id), node, state) {
-            out.absence(Component::Node(state.node_in(cluster, id)), failure);
+        let key = state.node_in(cluster, id);
+        if let Some(failure) = left_at_leader(key, node, state) {
+            out.absence(Component::Node(key), failure);
         }
     }
 }

@@ -39,7 +39,7 @@ pub(super) struct RequestScope {
     transactional_id: Option<Name>,
     hidden_names: Option<Subject>,
     is_validation: bool,
-    /// The broker, if each describes only itself.
+    /// The broker of a DescribeLogDirs request. A success at another one says nothing about its directories.
     server: Option<Endpoint>,
 }
 
