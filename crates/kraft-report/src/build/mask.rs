@@ -181,7 +181,7 @@ impl NameMasker {
         match cell {
             Cell::Text(text) => self.mask_text(Arc::make_mut(text)),
             Cell::List(items) => {
-                for item in items {
+                for item in Arc::make_mut(items) {
                     self.mask_cell(item);
                 }
             }

@@ -70,7 +70,8 @@ pub(crate) const PLAIN_LIST: ColumnType = ColumnType::List(|items| abbreviate(it
 
 /// The type of a column with a list of texts that is shown whole.
 pub(crate) const WHOLE_LIST: ColumnType = ColumnType::List(|items| {
-    let mut text = String::new();
+    // This is room for ids, which most lists have.
+    let mut text = String::with_capacity(24 * items.len());
     for item in items {
         if !text.is_empty() {
             text.push_str(", ");
@@ -96,8 +97,8 @@ pub enum Cell {
     Number(i64),
     /// A rate, a ratio, or a time or duration in seconds.
     Float(f64),
-    /// A complete list.
-    List(Box<[Cell]>),
+    /// A complete list. Rows may share it, too.
+    List(Arc<[Cell]>),
     /// An item of a list that has several values.
     Object(Box<Cells>),
 }
@@ -278,6 +279,25 @@ impl Cells {
     /// The keys and mutable cells, from left to right.
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&str, &mut Cell)> {
         self.keys.iter().map(String::as_str).zip(&mut self.cells)
+    }
+}
+
+/// Finds the cell with one key in many rows. It only searches again if a row does not share the keys of the one before.
+pub(crate) struct KeyLookup<'a> {
+    key: &'static str,
+    found: Option<(&'a Keys, Option<usize>)>,
+}
+
+impl<'a> KeyLookup<'a> {
+    pub(crate) const fn new(key: &'static str) -> KeyLookup<'a> {
+        KeyLookup { key, found: None }
+    }
+
+    pub(crate) fn cell_in(&mut self, row: &'a Cells) -> Option<&'a Cell> {
+        self.found.take_if(|(keys, _)| !Arc::ptr_eq(keys, &row.keys));
+        let search = || (&row.keys, row.keys.iter().position(|key| key == self.key));
+        let (_, position) = self.found.get_or_insert_with(search);
+        row.cells.get((*position)?)
     }
 }
 

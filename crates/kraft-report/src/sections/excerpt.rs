@@ -8,7 +8,7 @@ use kraft_protocol::util::{OrderBy, RedactableText};
 
 use super::reported_rows::status_of;
 use super::section::{CLIENT_ADDRESS, ColumnInfo, RowRank, Shown, TableSection};
-use crate::data::cell::{Cell, Cells};
+use crate::data::cell::{Cell, Cells, KeyLookup};
 
 impl TableSection {
     /// The columns that people see, from left to right.
@@ -71,7 +71,8 @@ pub(crate) fn shown_cells<'a>(
     all_rows: &[Cells],
 ) -> impl Iterator<Item = Cow<'a, Cell>> {
     let shared_ids = shared_client_ids(column, all_rows);
-    rows.iter().map(move |row| match row.get(column.key) {
+    let mut lookup = KeyLookup::new(column.key);
+    rows.iter().map(move |row| match lookup.cell_in(row) {
         Some(Cell::Text(id)) if shared_ids.contains(&*id.text) => {
             let text = format!("{id}@{}", row.text(CLIENT_ADDRESS).unwrap_or("-"));
             Cow::Owned(RedactableText::from(text).into())

@@ -7,4 +7,4 @@ pub(crate) mod reported_rows;
 pub(crate) mod row_entries;
 pub(crate) mod rows;
 pub(crate) mod section;
-pub(crate) mod shared_texts;
+pub(crate) mod shared_cells;

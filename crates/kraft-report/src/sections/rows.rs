@@ -21,7 +21,7 @@ use kraft_state::{ClusterImage, State};
 use super::menu::Submenu;
 use super::row_entries::{RowEntries, RowEntry, RowOwner};
 use super::section::{ColumnInfo, InOverview, Shown, TableSection};
-use super::shared_texts::{SharedText, SharedTexts};
+use super::shared_cells::{SharedCells, SharedText};
 use crate::data::cell::{Cell, ColumnType};
 use crate::select::scope::{Labels, Scope};
 use crate::select::selection::Selection;
@@ -254,7 +254,8 @@ pub(crate) struct TableContext<'a> {
     shared_ids: HashSet<Name>,
     /// The state of the clusters, once a table has asked for it.
     images: OnceCell<Vec<ClusterImage<'a>>>,
-    texts: SharedTexts,
+    /// The cells that rows repeat.
+    pub(crate) shared: SharedCells,
 }
 
 impl<'a> TableContext<'a> {
@@ -281,7 +282,7 @@ impl<'a> TableContext<'a> {
             has_gaps: state.byte_account().has_gaps(),
             shared_ids: state.shared_client_ids(),
             images: OnceCell::new(),
-            texts: SharedTexts::default(),
+            shared: SharedCells::default(),
         }
     }
 
@@ -325,7 +326,7 @@ impl<'a> TableContext<'a> {
 
     /// A text that other rows may have, too.
     pub(crate) fn shared_cell(&self, text: SharedText) -> Cell {
-        self.texts.cell(text, self.state)
+        self.shared.text(text, self.state)
     }
 
     /// A display filter for the messages of a client, with its address if it shares its id. Empty if it has sent no id.

@@ -11,7 +11,6 @@ use crate::sections::menu::Submenu;
 use crate::sections::rows::{Column, MAX_NESTED_CELLS, MAX_ROWS, Row, TableContext, to_integer};
 use crate::sections::section::Shown::{IfRoom, Main};
 use crate::sections::section::{CLUSTER, InOverview, RowRank, TableSection};
-use crate::sections::shared_texts::SharedText;
 
 const STATE: &str = "state";
 
@@ -64,7 +63,7 @@ impl DirectoryRow {
         if !self.has_list {
             return Cell::Unknown;
         }
-        let cell = |&(topic, index): &(Name, i32)| context.shared_cell(SharedText::Partition(topic, index));
+        let cell = |&(topic, index): &(Name, i32)| context.shared.partition(topic, index, context.state);
         self.directory.partitions.iter().map(cell).collect()
     }
 }

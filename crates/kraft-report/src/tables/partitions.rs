@@ -16,14 +16,14 @@ use crate::sections::menu::Submenu;
 use crate::sections::rows::{Column, MAX_NESTED_CELLS, MAX_ROWS, Row, TableContext, to_integer};
 use crate::sections::section::Shown::{IfRoom, JsonOnly, Main};
 use crate::sections::section::{CLUSTER, InOverview, RowRank, TableSection};
-use crate::sections::shared_texts::SharedText;
+use crate::sections::shared_cells::SharedText;
 use crate::select::scope::Labels;
 
 const STATE: &str = "state";
 
 /// The type of a column with broker ids, which are shown as by `kafka-topics.sh`.
 const BROKER_LIST: ColumnType = ColumnType::List(|items| {
-    let mut text = String::new();
+    let mut text = String::with_capacity(4 * items.len());
     for item in items {
         if !text.is_empty() {
             text.push(',');
@@ -68,16 +68,20 @@ impl Row for PartitionRow {
         integer("leader_epoch", "Epoch", Main(6), |row, _| {
             to_integer(row.placement.leader_epoch?)
         }),
-        data("replicas", "Replicas", Main(7), BROKER_LIST, |row, _| {
-            broker_list(row.placement.replicas.as_deref())
+        data("replicas", "Replicas", Main(7), BROKER_LIST, |row, context| {
+            broker_list(row.placement.replicas.as_deref(), context)
         }),
-        data("isr", "ISR", Main(8), BROKER_LIST, |row, _| {
-            broker_list(row.placement.isr.as_deref())
+        data("isr", "ISR", Main(8), BROKER_LIST, |row, context| {
+            broker_list(row.placement.isr.as_deref(), context)
         }),
         integer("min_isr", "Min ISR", IfRoom(1), |row, _| to_integer(row.min_isr?)),
-        data("eligible_leaders", "Eligible", IfRoom(2), BROKER_LIST, |row, _| {
-            broker_list(row.placement.eligible.as_deref())
-        }),
+        data(
+            "eligible_leaders",
+            "Eligible",
+            IfRoom(2),
+            BROKER_LIST,
+            |row, context| broker_list(row.placement.eligible.as_deref(), context),
+        ),
         data("directories", "Directories", IfRoom(3), WHOLE_LIST, |row, context| {
             let cells = |ids: &[[u8; 16]]| ids.iter().map(|id| directory_cell(*id, context)).collect();
             row.placement.directories.as_deref().map_or(Cell::Unknown, cells)
@@ -106,10 +110,8 @@ impl PartitionRow {
     }
 }
 
-fn broker_list(ids: Option<&[i32]>) -> Cell {
-    ids.map_or(Cell::Unknown, |ids| {
-        ids.iter().map(|id| Cell::Number((*id).into())).collect()
-    })
+fn broker_list(ids: Option<&[i32]>, context: &TableContext) -> Cell {
+    ids.map_or(Cell::Unknown, |ids| context.shared.brokers(ids))
 }
 
 /// The id of a directory, or what a reserved id means.
