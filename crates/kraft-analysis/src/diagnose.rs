@@ -10,7 +10,7 @@ use kraft_protocol::bytes::{FieldIndex, Tape};
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_state::facts::{RequestInfo, read_partitions};
 use kraft_state::pdu::{DecodedPdu, Dissection, MessageBody, NewPdu, Pdu, affects_other_messages};
-use kraft_state::{PendingRequest, apply_identity, apply_message, update_accounts, update_image};
+use kraft_state::{PendingRequest, apply_identity, apply_message, read_log, update_accounts, update_image};
 use smallvec::SmallVec;
 
 use super::{Analysis, events, violations};
@@ -20,7 +20,7 @@ impl Analysis {
     /// knows about it, and `new_pdu` what only the first pass knows.
     pub(crate) fn diagnose(&mut self, dissection: &Dissection, new_pdu: &NewPdu, pdu: &Pdu, tape: &Tape) {
         let state = &mut self.state;
-        let is_analyzed = self.engine.depth.tracks_state() || affects_other_messages(dissection, pdu, tape, state);
+        let is_analyzed = self.engine.depth.tracks_state() || affects_other_messages(dissection, pdu, tape);
 
         // Index the fields and read the partitions once, for all later steps.
         let view = dissection.evidence(pdu.captured, tape);
@@ -82,11 +82,14 @@ impl Analysis {
         let Analysis { state, engine, .. } = self;
         let exchange = decoded.new_pdu.exchange.as_ref();
 
-        // 1. Read the facts, and record the outcome of the exchange and which node and cluster it is about.
+        // 1. Read the facts, and record the outcome of the exchange, which node and cluster it is about, and
+        // what it adds to the metadata log.
         let errors = decoded.record_outcome(body, state);
         let parts = decoded.read_parts(body, state);
-        let facts = decoded.facts(body, &parts, &errors, state);
+        let mut facts = decoded.facts(body, &parts, &errors, state);
         apply_identity(&facts, state);
+        let log = read_log(&facts, engine.depth.prepares_report(), state);
+        facts.log = log.as_deref();
 
         // 2. Compare them with the state before the message.
         checks::on_message(&Context::new(&facts, exchange, state), engine);

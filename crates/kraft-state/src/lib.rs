@@ -52,6 +52,7 @@ pub use model::cluster::broker::{
 };
 pub use model::cluster::heartbeat::SessionEnd;
 pub use model::cluster::life_cycle::LifeCycleSteps;
+pub use model::cluster::log::FinalizedLevel;
 pub use model::cluster::node_state::{Attempts, ControllerRegistrations, NodeState, SnapshotFetch};
 pub use model::cluster::process::{BrokerProcess, MAX_BROKERS, MAX_PROCESSES, Stage};
 pub use model::cluster::quorum::{Leader, LeaderUpdate, LeaderlessPeriod, Quorum};
@@ -123,6 +124,7 @@ pub use query::unidentified::{
 pub use query::waits::Awaited;
 pub use state::{State, Transition};
 pub use update::group::SERVING_CODES;
+pub use update::log_reading::read_log;
 pub use update::{
     accounts as update_accounts, apply_identity, apply_message, image as update_image, latency as update_latency, pdu,
 };

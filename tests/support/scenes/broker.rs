@@ -149,11 +149,15 @@ pub fn discover_broker(scenario: &mut Scenario, topics: Vec<MetadataResponseTopi
     connection
 }
 
-/// Node 2 fetches these records of the metadata log.
+/// Node 2 fetches these records of the metadata log, and then learns of their commit (four frames).
 pub fn fetch_records(scenario: &mut Scenario, connection: ConnectionHandle, offset: i64, values: &[Vec<u8>]) {
     let records: Vec<_> = (0..).zip(values).map(|(delta, value)| record(delta, value)).collect();
-    let request = log_fetch_request(2, offset).with_cluster_id(Some(CLUSTER.into()));
-    scenario.request(connection, 12, &request);
-    let response = log_fetch_response(0, (3000, 7), offset, batch(offset, 0, &records));
-    scenario.respond(connection, &response);
+    for (end, batches) in [
+        (offset, batch(offset, 0, &records)),
+        (offset + values.len() as i64, Vec::new()),
+    ] {
+        let request = log_fetch_request(2, end).with_cluster_id(Some(CLUSTER.into()));
+        scenario.request(connection, 12, &request);
+        scenario.respond(connection, &log_fetch_response(0, (3000, 7), end, batches));
+    }
 }

@@ -15,10 +15,11 @@ use kraft_protocol::decode::records::RECORD_BATCH;
 use kraft_protocol::schema;
 use kraft_protocol::schema::messages::FETCH_SNAPSHOT_RESPONSE;
 use kraft_protocol::util::{ConnectionId, PduId};
-use kraft_testing::batches::{METADATA_TOPIC, feature_level, fetch_response, record, register, unregister};
+use kraft_testing::batches::{feature_level, record, register, unregister};
 use kraft_testing::corpus::bundled;
 use kraft_testing::dissection::{analysis_with_connections_of, dissect_pdu, pdus_of};
 use kraft_testing::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
+use kraft_testing::scenes::metadata_log::committed_response;
 use serde_json::Value;
 
 /// A NoOpRecord: frame version, type, version, no tagged fields.
@@ -279,7 +280,7 @@ fn log_state(analysis: &Analysis, connection: ConnectionId) -> LogState {
     };
     for (feature, level) in log.feature_levels.iter() {
         let name = String::from_utf8(state.names.bytes(feature).to_vec()).expect("a feature name should be UTF-8");
-        log_state.feature_levels.insert(name, *level);
+        log_state.feature_levels.insert(name, (level.level, level.pdu));
     }
     for (node, broker) in state.cluster.brokers.all.iter() {
         if let Some(logged) = broker.logged {
@@ -331,7 +332,7 @@ fn an_older_snapshot_does_not_undo_newer_records() {
         one_batch(41, register(1, [8; 16], 9)),
     ]
     .concat();
-    scenario.respond(connection, &fetch_response(METADATA_TOPIC, log));
+    scenario.respond(connection, &committed_response(42, log));
     let before = log_state_of(&scenario);
     let whole = [
         one_batch(0, feature_level("metadata.version", 25)),
@@ -368,14 +369,11 @@ fn two_replicas_can_fetch_the_same_snapshot() {
     scenario.request(connection, 12, &kafka_protocol::messages::FetchRequest::default());
     scenario.respond(
         connection,
-        &fetch_response(METADATA_TOPIC, one_batch(29, feature_level("metadata.version", 24))),
+        &committed_response(30, one_batch(29, feature_level("metadata.version", 24))),
     );
     assert_eq!(log_state_of(&scenario), before, "an offset that is in the snapshot");
     scenario.request(connection, 12, &kafka_protocol::messages::FetchRequest::default());
-    scenario.respond(
-        connection,
-        &fetch_response(METADATA_TOPIC, one_batch(30, unregister(1, 5))),
-    );
+    scenario.respond(connection, &committed_response(31, one_batch(30, unregister(1, 5))));
     assert_eq!(
         log_state_of(&scenario).broker_epochs,
         BTreeMap::new(),

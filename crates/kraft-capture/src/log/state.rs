@@ -149,7 +149,7 @@ impl Loader<'_> {
         };
         if let Some(damage) = &mut batches.damage {
             "To begin with an older snapshot, name all other files of the folder".clone_into(&mut damage.remedy);
-            let changes = vec![MetadataChange::Unknown];
+            let changes = vec![(end_offset, MetadataChange::Unknown)];
             self.loaded
                 .image
                 .apply_snapshot_batch(end_offset, LoggedBatch { changes, frame: 0 });
@@ -187,10 +187,10 @@ impl Loader<'_> {
 
     /// Reads the current batch, and counts the records in it that cannot be decoded.
     fn read(&mut self, batches: &LogBatches) -> LoggedBatch {
-        let changes = self.reader.read(&batches.batch(), self.names);
+        let changes = self.reader.read(&batches.batch(), false, self.names);
         for _ in changes
             .iter()
-            .filter(|change| matches!(change, MetadataChange::Unknown))
+            .filter(|(_, change)| matches!(change, MetadataChange::Unknown))
         {
             let entry = self.unknown_records.get_or_insert_with(|| {
                 let place = batches.place();

@@ -22,7 +22,7 @@ mod twins;
 mod wait;
 mod words;
 
-pub use broker::metadata_log::{BROKER_FENCED, BROKER_UNREGISTERED};
+pub use broker::metadata_log::{BROKER_FENCED, BROKER_UNREGISTERED, LEVEL_FINALIZED};
 pub use context::{Context, EventContext, NetworkEvent};
 pub use endpoint::addresses::on_name_resolved;
 pub use endpoint::unanswered::outstanding_request;
@@ -31,7 +31,7 @@ pub use latency::is_held_up;
 pub use protocol::batches::{BatchChecker, Verification};
 pub use protocol::context::CheckedPdu;
 pub use request::unexplained::RETRIABLE_ERROR;
-pub use words::{change_subject, counted};
+pub use words::{change_subject, counted, finalized};
 
 use kraft_protocol::util::{ConnectionId, Direction, PduId};
 use kraft_state::{State, Transition};

@@ -2,7 +2,7 @@
 
 use kraft_protocol::schema::METADATA_VERSION;
 use kraft_protocol::schema::values::{ACL_OPERATIONS, CONFIG_RESOURCES, PERMISSION_TYPES, RESOURCE_TYPES, enum_name};
-use kraft_protocol::util::{Name, NameKind};
+use kraft_protocol::util::{Name, NameKind, NameTable};
 use kraft_state::facts::{
     Acl, BrokerList, ChangeSubject, ClientKey, ConfigKey, QuotaEntity, QuotaTarget, ResponseError,
 };
@@ -202,6 +202,12 @@ pub(super) const SEE_BREAKDOWN: &str = "The latency breakdown (--table latency) 
 
 /// The remedy if the time is spent in a broker.
 pub(super) const SEE_BROKER: &str = "Check that broker's log and request metrics";
+
+/// Says that the metadata log has given a feature a level.
+pub fn finalized(feature: Name, level: i16, names: &NameTable) -> Sentence {
+    let level = feature_level(&names.bytes(feature), level);
+    say!("{feature} was finalized at level {level}", feature, level)
+}
 
 /// A level of a feature. That of `metadata.version` comes with its release.
 pub(super) fn feature_level(feature: &[u8], level: impl Into<i64>) -> Argument {

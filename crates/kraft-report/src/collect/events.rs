@@ -5,13 +5,13 @@ use foldhash::fast::RandomState;
 use foldhash::{HashMap, HashSet};
 use hashlink::LinkedHashSet;
 use kraft_analysis::Analysis;
-use kraft_diagnosis::checks::{BROKER_FENCED, BROKER_UNREGISTERED, RETRIABLE_ERROR};
+use kraft_diagnosis::checks::{BROKER_FENCED, BROKER_UNREGISTERED, LEVEL_FINALIZED, RETRIABLE_ERROR};
 use kraft_diagnosis::{
-    Argument, Claim, Component, ComponentKind, Diagnosis, EntryGroup, Evidence, ExpertItem, ExpertLog, ExpertTarget,
-    LoggedFinding, Sentence, hash_of, say,
+    Argument, Claim, Component, ComponentKind, Diagnosis, EntryGroup, Evidence, ExpertItem, ExpertLog, LoggedFinding,
+    Sentence, hash_of, say,
 };
 use kraft_protocol::bytes::Severity;
-use kraft_protocol::util::{Cache, FindingId, FrameRef, OrderBy, PduId, RedactableText, Timestamp, limits};
+use kraft_protocol::util::{Cache, FindingId, FrameRef, OrderBy, PduId, PduRef, RedactableText, Timestamp, limits};
 use kraft_state::facts::TopicPartition;
 use kraft_state::facts::redirects::{PASSING_ERRORS, REDIRECTS};
 use kraft_state::thresholds::{MIN_SUSTAINED_TIME, STALE};
@@ -328,18 +328,17 @@ impl EventLog {
         self.counted_in_pdu.clear();
         let changes = &analysis.state().timeline.changes;
         for (id, change) in changes.caused_by(pdu.id) {
-            let time = changes.time_of(id).unwrap_or(frame.time);
-            let at = FrameRef { time, ..frame };
+            let origin = changes.origin_of(id).unwrap_or(PduRef::new(pdu.id, frame));
+            let at = origin.frame_ref();
             let mut key = EventKey::Change(id);
             let mut is_fencing = matches!(change, Change::Broker(_, BrokerChange::Fenced));
             if let Change::RegistrationRejected { .. } = change {
                 rejection_reason = findings.iter().find(|finding| finding.is_reason());
                 self.add_rejection(id, change, rejection_reason.map(|item| item.finding), pdu, log);
-            } else if let Some(index) = finding_of_record(change, findings, &listed, log) {
+            } else if let Some(item) = finding_of_record(change, origin.pdu, &mut listed, log) {
                 key = self.unique_key();
-                self.record(key, EventSource::Finding(findings[index].finding), at);
-                is_fencing = *findings[index].rule == BROKER_FENCED;
-                listed.push(index);
+                self.record(key, EventSource::Finding(item.finding), at);
+                is_fencing = *item.rule == BROKER_FENCED;
             } else {
                 self.record(key, EventSource::Change { change, reason: None }, at);
             }
@@ -348,13 +347,13 @@ impl EventLog {
                 if is_fencing {
                     self.begin_fencing(broker, key);
                 } else {
-                    self.end_fencing(broker, change, time);
+                    self.end_fencing(broker, change, at.time);
                 }
             }
         }
 
-        for (index, item) in findings.iter().enumerate() {
-            if Some(item) != rejection_reason && !listed.contains(&index) {
+        for item in findings {
+            if Some(item) != rejection_reason {
                 self.add_finding(item.finding, frame, log);
             }
         }
@@ -459,12 +458,12 @@ impl EventLog {
             return;
         }
 
-        // Each metadata record is different, so its findings are never merged.
-        let key = if rule.expert_item == Some(ExpertTarget::LogRecord) {
-            self.unique_key()
-        } else {
-            self.key_for_user(logged, log)
-        };
+        // These are listed with the change of their record, once that is committed.
+        if [&BROKER_FENCED, &BROKER_UNREGISTERED, &LEVEL_FINALIZED].contains(&rule) {
+            return;
+        }
+
+        let key = self.key_for_user(logged, log);
         if !self.counted_in_pdu.insert(key) {
             return;
         }
@@ -641,9 +640,14 @@ fn is_brief_retry(logged: &LoggedFinding, now: Timestamp) -> bool {
         && now - logged.occurrences.first.time < MIN_SUSTAINED_TIME
 }
 
-/// The index of the first finding that is not `listed` yet and describes the metadata record of a change. The finding has more
-/// details. Changes and findings are both in the order of their records.
-fn finding_of_record(change: Change, findings: &[ExpertItem], listed: &[usize], log: &ExpertLog) -> Option<usize> {
+/// Takes the first finding in `response` that is not `listed` yet and describes the metadata record of a change. The finding
+/// has more details. Changes and findings are both in the order of their records.
+fn finding_of_record<'a>(
+    change: Change,
+    response: PduId,
+    listed: &mut Vec<(PduId, usize)>,
+    log: &'a ExpertLog,
+) -> Option<&'a ExpertItem> {
     use BrokerChange::{FencingInLog, UnchangedInLog, UnregisteredInLog};
     let Change::Broker(broker, FencingInLog { is_fenced: true, .. } | UnregisteredInLog { .. } | UnchangedInLog) =
         change
@@ -652,9 +656,13 @@ fn finding_of_record(change: Change, findings: &[ExpertItem], listed: &[usize], 
     };
     let broker_of = |item: &ExpertItem| log.get(item.finding)?.origin.component.node_id();
     let is_about_broker = |finding: &ExpertItem| {
-        finding.rule.expert_item == Some(ExpertTarget::LogRecord) && broker_of(finding) == Some(broker)
+        [&BROKER_FENCED, &BROKER_UNREGISTERED].contains(&finding.rule) && broker_of(finding) == Some(broker)
     };
-    (0..findings.len()).find(|index| is_about_broker(&findings[*index]) && !listed.contains(index))
+    let mut findings = log.items_of(response).iter().enumerate();
+    let (index, item) =
+        findings.find(|(index, item)| is_about_broker(item) && !listed.contains(&(response, *index)))?;
+    listed.push((response, index));
+    Some(item)
 }
 
 /// The description of an event without advice, and the finding that has the advice. For a state change, the finding is

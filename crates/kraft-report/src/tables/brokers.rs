@@ -10,7 +10,7 @@ use kraft_protocol::schema::messages::{
     BROKER_HEARTBEAT_REQUEST as HEARTBEAT, BROKER_REGISTRATION_REQUEST as REGISTRATION,
 };
 use kraft_protocol::schema::values::{SECURITY_PROTOCOLS, enum_name};
-use kraft_protocol::util::{Direction, FrameRef, Name, OrderBy, RedactableText, TimeDelta, Timestamp};
+use kraft_protocol::util::{Direction, FrameRef, Name, OrderBy, PduRef, RedactableText, TimeDelta, Timestamp};
 use kraft_state::facts::image::{NodeListener, NodeProfile};
 use kraft_state::{
     BrokerChange, BrokerProcess, BrokerStatus, Change, MAX_PROCESSES, ProcessId, ProcessStatus, RegisteredNode,
@@ -184,12 +184,12 @@ impl BrokerRow {
         profile.listeners.iter().map(cell).collect()
     }
 
-    /// The row with the content of its registration. Returns `None` if the process only exists in records that did not count.
-    fn with_registration(&self, context: &TableContext) -> Option<BrokerRow> {
+    /// The row with the content of its registration.
+    fn with_registration(&self, context: &TableContext) -> BrokerRow {
         let state = context.state;
         let mut row = self.clone();
         let Some(process) = self.process(state) else {
-            return Some(row);
+            return row;
         };
         let id = process.node.id;
         let cluster = state.final_cluster_name(process.node.cluster);
@@ -216,10 +216,7 @@ impl BrokerRow {
             profile: profile.cloned(),
             status: None,
         };
-        if self.active.is_none() && image.is_some_and(|image| image.has_retracted(id)) {
-            row.registration.status = Some(registered?.status);
-        }
-        Some(row)
+        row
     }
 
     /// The row of a broker in Kafka's files.
@@ -417,15 +414,17 @@ impl Table for BrokerTable {
         if let Some(row) = self.row(pdu.process(state)) {
             row.count(pdu);
         }
-        for (_, change) in state.timeline.changes.caused_by(pdu.id) {
-            self.count_change(change, pdu.changed_process(change, state), pdu.frame_ref);
+        let changes = &state.timeline.changes;
+        for (id, change) in changes.caused_by(pdu.id) {
+            let at = changes.origin_of(id).map_or(pdu.frame_ref, PduRef::frame_ref);
+            self.count_change(change, pdu.changed_process(change, state), at);
         }
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let state = context.state;
         let counted = self.brokers.iter();
-        let mut rows: Vec<BrokerRow> = counted.filter_map(|(_, row)| row.with_registration(context)).collect();
+        let mut rows: Vec<BrokerRow> = counted.map(|(_, row)| row.with_registration(context)).collect();
         let replaced = BrokerTable::replaced_processes(&rows, state);
         rows.retain(|row| {
             row.process(state).is_none_or(|process| state.is_broker(process)) && !replaced.contains(&row.process)

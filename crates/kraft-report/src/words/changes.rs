@@ -1,6 +1,6 @@
 //! The sentences that describe state changes in the list of events.
 
-use kraft_diagnosis::checks::{change_subject, counted};
+use kraft_diagnosis::checks::{change_subject, counted, finalized};
 use kraft_diagnosis::{Argument, Sentence, node_id, say, seconds};
 use kraft_state::facts::admin::MAX_REQUESTED;
 use kraft_state::facts::{ChangeSubject, ChangeValue, ClientKey, ClusterChange, VoterChange};
@@ -25,6 +25,7 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
         Group(group, GroupChange::Rebalanced) => say!("Group {group} rebalanced", group),
         Cluster(id) => describe_cluster_change(state.timeline.cluster_changes.get(id)?),
         TopicRecreated(topic) => say!("Topic {topic} was re-created, so its earlier records are gone", topic),
+        LevelFinalized(feature, level) => finalized(feature, level, &state.names),
         VoteRequested(round) => describe_vote_request(round),
         VoteCast { vote, voter, granted } => describe_vote(vote, voter, granted),
         LeaderElected {

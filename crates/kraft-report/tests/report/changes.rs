@@ -26,6 +26,7 @@ use kraft_testing::recordings::report_of_recording;
 use kraft_testing::reports::{report, run_tap, timeline, verbose};
 use kraft_testing::scenario::{CONTROLLER_2, HOST_1, Scenario};
 use kraft_testing::scenes::changes::{BROKER, DELETE, SET, TOPIC, alter_config, exchange};
+use kraft_testing::scenes::metadata_log::committed_response;
 use kraft_testing::scenes::progress::{NOTHING, fetch_as_follower};
 
 const APPEND: i8 = 2;
@@ -314,12 +315,19 @@ fn create_topics(topics: &[(String, i16)]) -> (CreateTopicsRequest, CreateTopics
     (request, response)
 }
 
-/// Lets a node fetch one batch of the metadata log. The capture begins at offset 10.
+/// Lets a node fetch one batch of the metadata log, and then its commit. The capture begins at offset 10.
 fn fetch_log(scenario: &mut Scenario, offset: i64, values: &[Vec<u8>]) {
     let records: Vec<_> = (0..).zip(values).map(|(delta, value)| record(delta, value)).collect();
     let mut response = fetch_response(METADATA_TOPIC, batch(offset, 0, &records));
     response.responses[0].partitions[0].high_watermark = offset.max(10);
     fetch_as_follower(scenario, CONTROLLER_2, offset, &response);
+    let end = offset + values.len() as i64;
+    fetch_as_follower(
+        scenario,
+        CONTROLLER_2,
+        end,
+        &committed_response(end.max(10), Vec::new()),
+    );
 }
 
 fn compact(text: &str) -> Vec<u8> {

@@ -20,10 +20,10 @@ fn the_records_of_one_frame_are_listed_in_their_order() {
     fetch_records(&mut scenario, reader, 1000, &records);
 
     let events = report(&scenario).events;
-    let last_frame = scenario.messages.len() as u32;
+    let frame_with_records = scenario.messages.len() as u32 - 2;
     let unfencings: Vec<bool> = events
         .iter()
-        .filter(|event| event.frame == last_frame && event.text.contains("fenced"))
+        .filter(|event| event.frame == frame_with_records && event.text.contains("fenced"))
         .map(|event| event.text.starts_with("Broker 1 was unfenced"))
         .collect();
     assert_eq!(unfencings, [false, false, true, false, true]);

@@ -4,10 +4,13 @@ use kafka_protocol::messages::FetchResponse;
 use kafka_protocol::messages::fetch_response::EpochEndOffset;
 use kraft_capture::Reader;
 use kraft_protocol::schema::MessageSpec;
-use kraft_protocol::schema::messages::{PARTITION_RECORD, REGISTER_BROKER_RECORD, TOPIC_RECORD};
+use kraft_protocol::schema::messages::{
+    ABORT_TRANSACTION_RECORD, BEGIN_TRANSACTION_RECORD, END_TRANSACTION_RECORD, NO_OP_RECORD, PARTITION_CHANGE_RECORD,
+    PARTITION_RECORD, REGISTER_BROKER_RECORD, TOPIC_RECORD,
+};
 use kraft_protocol::util::limits;
 use kraft_report::{Report, Style};
-use kraft_testing::batches::{METADATA_TOPIC, batch, feature_level, metadata_record, record, unregister};
+use kraft_testing::batches::{METADATA_TOPIC, batch, feature_level, fence, metadata_record, record, unregister};
 use kraft_testing::capture_writer::End;
 use kraft_testing::encoder::encode_json;
 use kraft_testing::produce::framed;
@@ -109,8 +112,75 @@ fn a_diverging_epoch_replaces_the_records_after_its_end() {
 
 #[test]
 fn a_record_above_the_last_high_watermark_is_uncommitted() {
-    let (lines, _) = list_and_level(&[served(7, 1, [level(7, 0, 20), level(7, 1, 21)].concat())]);
-    assert_eq!(lines, ["0 7 ok", "1 7 uncommitted"]);
+    let (lines, level) = list_and_level(&[served(7, 1, [level(7, 0, 20), level(7, 1, 21)].concat())]);
+    assert_eq!(
+        (lines.join(", "), &*level),
+        ("0 7 ok, 1 7 uncommitted".to_owned(), "20")
+    );
+}
+
+/// A fencing, a level, a new topic, and an unclean election.
+fn eventful_records() -> Vec<Vec<u8>> {
+    let id = TOPIC_ID.to_string();
+    let election = json!({"TopicId": id, "PartitionId": 0, "Leader": 6, "Isr": [6], "LeaderRecoveryState": 1});
+    vec![
+        fence(5, 1),
+        feature_level("metadata.version", 21),
+        record_of(&TOPIC_RECORD, &json!({"Name": "orders", "TopicId": id})),
+        record_of(&PARTITION_CHANGE_RECORD, &election),
+    ]
+}
+
+/// The frames of the events that those records cause, the number of problems about them, and the number of brokers.
+fn traces_of_records(responses: &[FetchResponse]) -> (Vec<u32>, usize, usize) {
+    let report = report_of(&capture_of(responses));
+    let is_of_record = |text: &str| ["fenced", "finalized", "orders"].iter().any(|word| text.contains(word));
+    let events = report.events.iter().filter(|event| is_of_record(&event.text));
+    let problems = report
+        .problems
+        .iter()
+        .filter(|problem| problem.rule == "unclean_election");
+    let brokers = report.tables["brokers"].iter().filter(|row| row["broker"] == 5);
+    (
+        events.map(|event| event.frame).collect(),
+        problems.count(),
+        brokers.count(),
+    )
+}
+
+#[test]
+fn the_timeline_and_the_diagnosis_wait_for_the_commit_and_cite_the_frame_with_the_record() {
+    let fetched = served(7, 0, batch_in_epoch(7, 0, &eventful_records()));
+    assert_eq!(traces_of_records(std::slice::from_ref(&fetched)), (vec![], 0, 0));
+    let last_frame = report_of(&capture_of(std::slice::from_ref(&fetched))).capture.frames;
+    let committed = traces_of_records(&[fetched, served(7, 4, Vec::new())]);
+    assert_eq!(committed, (vec![last_frame; 5], 1, 1));
+}
+
+#[test]
+fn replaced_and_aborted_records_leave_no_trace_in_the_timeline_and_the_diagnosis() {
+    let other = batch_in_epoch(8, 0, &[metadata_record(NO_OP_RECORD.key as u8, 0, &[&[0]])]);
+    let replaced = [
+        served(7, 0, batch_in_epoch(7, 0, &eventful_records())),
+        served(8, 4, other),
+    ];
+    assert_eq!(traces_of_records(&replaced), (vec![], 0, 0));
+
+    let with_end = |end: &'static MessageSpec| {
+        let mark = |mark, offset| batch_in_epoch(7, offset, &[record_of(mark, &json!({}))]);
+        let begun = [
+            mark(&BEGIN_TRANSACTION_RECORD, 0),
+            batch_in_epoch(7, 1, &eventful_records()),
+        ]
+        .concat();
+        traces_of_records(&[
+            served(7, 0, begun),
+            served(7, 5, Vec::new()),
+            served(7, 6, mark(end, 5)),
+        ])
+    };
+    assert_eq!(with_end(&ABORT_TRANSACTION_RECORD), (vec![], 0, 0));
+    assert!(matches!(with_end(&END_TRANSACTION_RECORD), (events, 1, 1) if events.len() == 5));
 }
 
 #[test]

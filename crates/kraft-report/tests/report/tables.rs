@@ -16,7 +16,7 @@ use kraft_net::Side;
 use kraft_protocol::util::PduId;
 use kraft_report::{REPORT_TAP, Tap};
 use kraft_state::Change;
-use kraft_testing::batches::{METADATA_TOPIC, batch, fetch_response, record, register};
+use kraft_testing::batches::{batch, fetch_response, record, register};
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::consumer::{Consumer, orders};
 use kraft_testing::produce;
@@ -24,6 +24,7 @@ use kraft_testing::reports::{cells, first_cell, problem_rules, report, rows, tim
 use kraft_testing::scenario::{HOST_1, HOST_2, Scenario};
 use kraft_testing::scenes::group::consume_with_lag;
 use kraft_testing::scenes::messages::{accepted, heartbeat, incarnation, registration, rejected, unfenced};
+use kraft_testing::scenes::metadata_log::committed_response;
 use kraft_testing::scenes::quorum::{log_fetch_request, log_fetch_response, vote_request, vote_response};
 use kraft_testing::staging::state_mut;
 use uuid::Uuid;
@@ -460,8 +461,10 @@ fn a_broker_may_be_known_from_the_metadata_log_alone() {
     scenario.request(connection, 12, &FetchRequest::default());
     scenario.respond(
         connection,
-        &fetch_response(METADATA_TOPIC, batch(0, 0, &[record(0, &register(5, [1; 16], 7))])),
+        &committed_response(0, batch(0, 0, &[record(0, &register(5, [1; 16], 7))])),
     );
+    scenario.request(connection, 12, &FetchRequest::default());
+    scenario.respond(connection, &committed_response(1, Vec::new()));
     let rows = rows(&scenario, "brokers", |_| true);
     let cells = cells(
         &rows,

@@ -9,7 +9,7 @@ use super::client::ClientKey;
 use super::errors::{ResponseErrors, TopicPartition};
 use super::fetch::FetchedPartition;
 use super::group::{GroupRequest, GroupResponse, PendingGroupRequest};
-use super::log::LogEntry;
+use super::log::LogNews;
 use super::offsets::OffsetCommit;
 use super::partitions::PartitionEntry;
 use super::produce::ProduceInfo;
@@ -171,8 +171,8 @@ pub struct Facts<'a> {
     pub correlation_id: Option<i32>,
     /// The content that was read for the checks and the state.
     pub content: &'a MessageContent<'a>,
-    /// The metadata records in the message.
-    pub log: &'a [LogEntry],
+    /// For a response with the metadata log or a snapshot: what it adds.
+    pub log: Option<&'a LogNews>,
     /// For a quorum message: its content, and the cluster of the quorum.
     pub quorum_message: Option<(&'a QuorumMessage<'a>, ClusterName)>,
 }

@@ -2,13 +2,14 @@
 
 pub mod admin;
 mod client;
+mod cluster_change;
 mod cluster_name;
 mod errors;
 pub mod fetch;
 pub mod group;
 pub mod image;
 mod library;
-pub mod log;
+mod log;
 mod message;
 pub mod metadata;
 pub mod offsets;
@@ -25,16 +26,17 @@ mod subjects;
 mod traffic;
 pub mod versions;
 
-pub use admin::{Acl, AdminRequest, ChangeSubject, ChangeValue, ClusterChange, ConfigKey};
+pub use admin::AdminRequest;
 pub(crate) use client::ForwardedClient;
 pub use client::{ClientKey, raft_node_id};
+pub use cluster_change::{Acl, ChangeSubject, ChangeValue, ClusterChange, ConfigKey};
 pub use cluster_name::ClusterName;
 pub(crate) use errors::ResponseErrors;
 pub use errors::{NO_TOPIC_ID, ResponseError, TopicPartition};
 pub use fetch::{FetchConfig, FetchLimits, FetchedPartition};
 pub use group::{GroupRequest, GroupResponse, MemberAction, MemberId, MemberTimeouts, PendingGroupRequest};
 pub use library::Library;
-pub use log::{LogEntry, LogRecord};
+pub use log::{BatchOrigin, LogEntry, LogNews};
 pub use message::{Facts, MessageContent, RequestInfo};
 pub use metadata::{BrokerAddress, BrokerList, TopicLayout};
 pub use partitions::{HIGH_WATERMARK, PartitionEntry, PartitionKey, read_partitions};

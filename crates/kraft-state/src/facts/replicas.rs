@@ -4,11 +4,11 @@ use std::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
 use kraft_protocol::util::{Name, NameKind, NameTable};
-use kraft_protocol::views::{AlterPartitionResponse, Array, IsrPartition, MetadataResponse, PartitionChangeRecord};
+use kraft_protocol::views::{AlterPartitionResponse, Array, IsrPartition, MetadataResponse};
 use smallvec::SmallVec;
 
 /// The maximum number of replicas that are read per partition. Most partitions have three.
-const MAX_REPLICAS: usize = 32;
+pub(super) const MAX_REPLICAS: usize = 32;
 
 /// The leader id of a partition that has no leader.
 pub const NO_LEADER: i32 = -1;
@@ -47,18 +47,6 @@ impl IsrUpdate {
             isr: read_broker_ids(partition.isr()),
             leader: None,
             is_unclean: false,
-        })
-    }
-
-    /// Reads a PartitionChangeRecord.
-    pub(crate) fn from_record(record: PartitionChangeRecord) -> Option<IsrUpdate> {
-        /// The state in which an unclean election leaves a partition (`LeaderRecoveryState`).
-        const RECOVERING: i8 = 1;
-
-        Some(IsrUpdate {
-            leader: record.leader().filter(|id| *id >= NO_LEADER),
-            is_unclean: record.leader_recovery_state() == Some(RECOVERING),
-            ..IsrUpdate::read(record.into(), record.topic_id()?)?
         })
     }
 

@@ -2,7 +2,7 @@
 
 use kraft_protocol::util::Timestamp;
 
-use crate::facts::{ClusterName, Facts, LogEntry};
+use crate::facts::{ClusterName, LogEntry};
 use crate::model::cluster::log::MetadataLog;
 use crate::model::cluster::quorum::{Leader, Quorum};
 use crate::model::ids::ClusterKey;
@@ -28,13 +28,11 @@ impl State {
         self.cluster.logs.get(&cluster).filter(|log| log.has_records)
     }
 
-    /// Whether a record of a response was written before the capture began, so that it is no event of the capture. The
-    /// controller has its own clock, so the record must also have been committed when the log was first seen.
-    pub fn is_replayed(&self, entry: &LogEntry, response: &Facts) -> bool {
-        let log = self.cluster.logs.get(&self.cluster_of_log(response.connection));
-        let high_watermark = response.partitions.first().map(|partition| partition.offset);
-        let live_from = log.and_then(|log| log.live_from).or(high_watermark);
-        let is_old = Timestamp::from_millis(entry.time_ms) < self.capture.coverage.start;
+    /// Whether a record was written before the capture began, so that it is no event of the capture. The controller has its
+    /// own clock, so the record must also have been committed when the log was first seen.
+    pub fn is_replayed(&self, entry: &LogEntry, cluster: ClusterName) -> bool {
+        let live_from = self.cluster.logs.get(&cluster).and_then(|log| log.live_from);
+        let is_old = Timestamp::from_millis(entry.batch.time_ms) < self.capture.coverage.start;
         is_old && live_from.is_none_or(|live_from| entry.offset < live_from)
     }
 }

@@ -388,7 +388,7 @@ impl State {
         };
         if steps.has_registered && was_running {
             let change = Change::Broker(node.id, BrokerChange::NewProcess);
-            self.timeline.changes.record(at.pdu, change);
+            self.timeline.changes.record_at(at, change);
         }
         if let Some(process) = steps.aborted_start.and_then(|_| brokers.heartbeating_mut(node)) {
             process.stage = Stage::StoppedAtOnce;
@@ -396,7 +396,7 @@ impl State {
         if let Some(restart) = steps.restart {
             let downtime = restart.ended - restart.began;
             let change = Change::Broker(node.id, BrokerChange::Restarted { downtime });
-            self.timeline.changes.record(at.pdu, change);
+            self.timeline.changes.record_at(at, change);
         }
         if steps != LifeCycleSteps::default() {
             self.transitions.push(Transition::Broker(node, steps));

@@ -1,14 +1,12 @@
-//! Updates the state from the records of the metadata log.
+//! Updates the state of the diagnosis and the timeline from the committed records of the metadata log.
+//!
+//! The evidence for a change is the response that has its record, which usually precedes the one that commits it.
 
-use kraft_protocol::bytes::Tape;
-use kraft_protocol::decode::records::batch_headers;
-use kraft_protocol::decode::{decode_log_record, log_record_type};
-use kraft_protocol::schema::MessageSpec;
-use kraft_protocol::schema::messages::{FETCH_RESPONSE, PARTITION_CHANGE_RECORD};
-use kraft_protocol::util::{PduRef, Timestamp};
-use kraft_protocol::views::{PartitionChangeRecord, View};
+use kraft_protocol::util::{Endpoint, NameTable, PduRef, Timestamp};
 
-use crate::facts::{ClusterName, Facts, IsrUpdate, LogEntry, LogRecord, admin};
+use crate::facts::admin::MAX_REQUESTED;
+use crate::facts::image::{MetadataChange, NodeRole, PartitionUpdate};
+use crate::facts::{BatchOrigin, ChangeSubject, ChangeValue, ClusterChange, ClusterName, Facts, LogEntry};
 use crate::model::cluster::broker::{BrokerStatus, LoggedRegistration};
 use crate::model::cluster::life_cycle::BrokerEvent;
 use crate::model::ids::NodeId;
@@ -16,288 +14,280 @@ use crate::model::partition::replicas::{IsrReport, IsrSource};
 use crate::model::timeline::changes::{BrokerChange, Change};
 use crate::state::State;
 
-/// Applies the part of the metadata log that a message contains, if any.
-pub(super) fn on_message(facts: &Facts, state: &mut State) {
-    let (message, cluster) = match facts.quorum_message {
-        Some(response) if facts.kind.id == FETCH_RESPONSE.id => response,
-        _ => return apply_records(facts, i64::MAX, state),
-    };
-    let Some(partition) = facts.partitions.first() else {
-        return;
-    };
-    let log = state.cluster.logs.entry(cluster);
-    if message.error == 0 && partition.offset >= 0 {
-        log.live_from.get_or_insert(partition.offset);
-    }
-    let live_from = log.live_from.unwrap_or(i64::MAX);
-    apply_records(facts, live_from, state);
-    apply_changes(facts, partition.batches(), cluster, state);
-}
-
-/// Applies the metadata records in a response. Those from the offset `live_from` on were written during the capture.
-fn apply_records(facts: &Facts, live_from: i64, state: &mut State) {
-    if facts.log.is_empty() {
+/// Applies the records that a response commits.
+pub(super) fn on_commit(facts: &Facts, entries: &[LogEntry], cluster: ClusterName, state: &mut State) {
+    if entries.is_empty() {
         return;
     }
-    let cluster = state.cluster_of_log(facts.connection);
-    for entry in facts.log {
-        let is_new = state
-            .log(cluster)
-            .is_none_or(|log| log.progress.is_new(entry, facts.connection));
-        update_cluster(facts, entry, cluster, is_new, state);
-        if is_new {
-            infer_session_timeout(facts, entry, cluster, state);
-            update_broker_status(facts, entry, cluster, live_from, state);
-        }
-
-        update_process(facts, entry, cluster, is_new, state);
-        state
-            .cluster
-            .logs
-            .entry(cluster)
-            .apply(entry, facts.connection, facts.id);
-    }
-}
-
-/// A reference to a `response`, with the timestamp of one of its records. A node fetches them late exactly when it is in
-/// trouble. The controller has its own clock, so a timestamp before the capture or after the response is ignored.
-fn written_at(time_ms: i64, response: &Facts, state: &State) -> PduRef {
-    let mut at = response.pdu_ref();
-    // The timestamp is rounded down, which would put a record before the request that has caused it.
-    let written = Timestamp::from_millis(time_ms.saturating_add(1));
-    if (state.capture.coverage.start..at.time).contains(&written) {
-        at.time = written;
-    }
-    at
-}
-
-/// Applies a record about topics, log directories or the migration from ZooKeeper.
-fn update_cluster(facts: &Facts, entry: &LogEntry, cluster: ClusterName, is_new: bool, state: &mut State) {
-    match &entry.record {
-        LogRecord::Topic { name, id } => {
-            state.names.record_topic_name(*id, *name, facts.id);
-            if is_new && !state.is_replayed(entry, facts) {
-                state.record_topic_id(*name, *id, written_at(entry.time_ms, facts, state));
-            }
-        }
-        LogRecord::TopicRemoved { id } => {
-            state.partitions.replicas.deleted.insert(*id, ());
-        }
-        LogRecord::Migration { waits } => {
-            let log = state.cluster.logs.entry(cluster);
-            if *waits {
-                log.waits_for_migration.get_or_insert((facts.id, facts.now));
-            } else {
-                log.waits_for_migration = None;
-            }
-        }
-        LogRecord::Registered {
-            broker, directories, ..
-        } => {
-            let owners = &mut state.cluster.registrations.entry(cluster).directories;
-            for id in directories {
-                owners.get_or_insert_with(u128::from_be_bytes(*id), || (*broker, facts.id));
-            }
-        }
-        _ => {}
-    }
-}
-
-/// Applies a new record to the status of the broker that it names.
-fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: ClusterName, live_from: i64, state: &mut State) {
-    let offset = entry.offset;
-    let (id, change) = match entry.record {
-        LogRecord::Registered { broker, .. } => (broker, BrokerChange::RegisteredInLog { offset }),
-        LogRecord::Fenced {
-            broker,
-            fenced: is_fenced,
-        } => (broker, BrokerChange::FencingInLog { offset, is_fenced }),
-        LogRecord::ShuttingDown { broker } => (broker, BrokerChange::ShutdownInLog { offset }),
-        LogRecord::Unregistered { broker } => (broker, BrokerChange::UnregisteredInLog { offset }),
-        _ => return,
+    state.timeline.changes.begin_commit(facts.id);
+    let live_from = state.cluster.logs.entry(cluster).live_from.unwrap_or(i64::MAX);
+    let commit = Commit {
+        facts,
+        cluster,
+        live_from,
     };
-    let status = match entry.record {
-        LogRecord::Registered { fenced: true, .. } | LogRecord::Fenced { fenced: true, .. } => BrokerStatus::Fenced,
-        LogRecord::ShuttingDown { .. } => BrokerStatus::ShuttingDown,
-        LogRecord::Unregistered { .. } => BrokerStatus::Gone,
-        _ => BrokerStatus::Running,
-    };
-
-    if offset >= live_from && matches!(status, BrokerStatus::ShuttingDown | BrokerStatus::Running) {
-        state.cluster.logs.entry(cluster).has_shutdown = status == BrokerStatus::ShuttingDown;
+    for entry in entries {
+        commit.apply_record(entry, state);
     }
-
-    let node = state.node_in(cluster, id);
-    let has_changed = apply_status(node, entry, status, offset >= live_from, facts, state);
-    if state.is_replayed(entry, facts) {
-        return;
-    }
-    let at = written_at(entry.time_ms, facts, state);
-    if has_changed || matches!(change, BrokerChange::RegisteredInLog { .. }) {
-        state.timeline.changes.record_at(at, Change::Broker(id, change));
-    } else if matches!(status, BrokerStatus::Fenced | BrokerStatus::Gone) {
-        state
-            .timeline
-            .changes
-            .record_at(at, Change::Broker(id, BrokerChange::UnchangedInLog));
+    // Whether a broker is shutting down may only show after the changes of its partitions.
+    for batch in entries.chunk_by(|first, second| first.batch == second.batch) {
+        commit.apply_changes(batch, state);
     }
 }
 
-/// Applies the `status` in a record, which `is_live` if it was written after the log was first seen. Returns whether the
-/// broker's own messages have not shown it yet.
-fn apply_status(
-    node: NodeId,
-    entry: &LogEntry,
-    status: BrokerStatus,
-    is_live: bool,
-    facts: &Facts,
-    state: &mut State,
-) -> bool {
-    let broker = state.cluster.brokers.all.entry(node);
-    if broker.is_newer_than_record(entry.offset) {
-        return false;
-    }
-    let event = match entry.record {
-        LogRecord::Registered { incarnation, .. } => BrokerEvent::Registered(incarnation),
-        LogRecord::Fenced { fenced: true, .. } => BrokerEvent::FencedInLog,
-        _ => BrokerEvent::Status(status),
-    };
-    let previous = broker.announced_status();
-    let ends_shutdown = previous.is_stopping() && matches!(event, BrokerEvent::FencedInLog);
-    let has_requests = broker.heartbeat.is_some() || broker.last_attempt.is_some();
-
-    if !is_live && broker.seen.is_none() {
-        broker.status = if ends_shutdown { BrokerStatus::Gone } else { status };
-    } else if !entry.in_snapshot {
-        state.apply_broker_event(node, event, facts.pdu_ref());
-    }
-    !has_requests || (previous != status && !ends_shutdown)
+/// A response that commits records.
+struct Commit<'a> {
+    facts: &'a Facts<'a>,
+    cluster: ClusterName,
+    /// The offset from which the records were written during the capture.
+    live_from: i64,
 }
 
-/// Makes sure that the broker in a record has a process, and keeps its registration. A record that is not new only fills in
-/// what is still unknown.
-fn update_process(facts: &Facts, entry: &LogEntry, cluster: ClusterName, is_new: bool, state: &mut State) {
-    let key = state.cluster_key(cluster);
-    let cluster = cluster.id(&state.names);
-    let brokers = &mut state.cluster.brokers;
-    match entry.record {
-        LogRecord::Registered {
-            broker,
-            incarnation,
-            epoch,
-            listener,
-            ..
-        } => {
-            let logged = LoggedRegistration {
-                incarnation,
-                epoch,
-                listener,
-                pdu: facts.id,
-            };
-            brokers.record_logged_registration(key.node(broker), cluster, logged);
-            let broker = brokers.all.entry(key.node(broker));
-            if is_new || (broker.logged.is_none() && broker.status != BrokerStatus::Gone) {
-                broker.logged = Some(logged);
-            }
-            if is_new {
-                broker.registration_record = Some(facts.id);
-            }
-        }
-        LogRecord::Fenced { broker, .. } | LogRecord::ShuttingDown { broker } | LogRecord::Unregistered { broker } => {
-            brokers.newest_or_add(key.node(broker), cluster, facts.id);
-            if is_new && matches!(entry.record, LogRecord::Unregistered { .. }) {
-                brokers.all.entry(key.node(broker)).logged = None;
-            }
-        }
-        _ => {}
+impl Commit<'_> {
+    const fn is_live(&self, entry: &LogEntry) -> bool {
+        entry.offset >= self.live_from && !entry.batch.is_in_snapshot
     }
-}
 
-/// If a new record fences a broker after its last heartbeat, the time in between reveals the session timeout.
-fn infer_session_timeout(facts: &Facts, entry: &LogEntry, cluster: ClusterName, state: &mut State) {
-    let LogRecord::Fenced {
-        broker: id,
-        fenced: true,
-    } = entry.record
-    else {
-        return;
-    };
-    if entry.in_snapshot {
-        return;
-    }
-    let node = state.node_in(cluster, id);
-
-    let mut bounds = state.timeout_bounds(cluster);
-    let Some(broker) = state.cluster.brokers.all.get_mut(&node) else {
-        return;
-    };
-    let Some(heartbeat) = &mut broker.heartbeat else { return };
-    let fenced_at = entry.written_at(heartbeat.history.last.time, facts.now);
-    heartbeat.history.record_fencing(entry.offset, fenced_at, &mut bounds);
-    *state.timeout_bounds_mut(cluster) = bounds;
-}
-
-/// Applies the changes of partitions, topics, configs and ACLs in `batches` of the metadata log.
-fn apply_changes(facts: &Facts, batches: &[u8], cluster: ClusterName, state: &mut State) {
-    if batches.is_empty() {
-        return;
-    }
-    let report = IsrReport::new(IsrSource::Log, facts, state);
-    let log = state.cluster.logs.entry(cluster);
-    let live_from = log.live_from.unwrap_or(i64::MAX);
-
-    let mut tape = Tape::new();
-    for batch in batch_headers(batches) {
-        let log = state.cluster.logs.entry(cluster);
-        let is_live = batch.next_offset > live_from;
-        // Changes from before the capture only serve to find out-of-sync replicas, which requires knowing the replicas.
-        let is_needed = is_live || report.knows_replicas;
-        let epoch = batch.leader_epoch().unwrap_or(-1).into();
-        if !is_needed || !log.changes.advance_to(batch.next_offset, epoch) {
-            continue;
-        }
-        let is_during_shutdown = log.has_shutdown;
-        let is_wanted = |record: &MessageSpec| {
-            record.id == PARTITION_CHANGE_RECORD.id || (is_live && admin::RECORDS.contains(&record.id))
+    /// Applies a record about a broker, a feature, a topic or the migration from ZooKeeper.
+    fn apply_record(&self, entry: &LogEntry, state: &mut State) {
+        let broker = broker_change(entry);
+        let matters = match entry.change {
+            MetadataChange::Partition(_) | MetadataChange::PartitionChanged(_) | MetadataChange::Setting(_) => false,
+            MetadataChange::BrokerChanged(_) => broker.is_some(),
+            _ => true,
         };
-
-        let at = written_at(batch.max_timestamp().unwrap_or(-1), facts, state);
-        let mut changes = Vec::new();
-        batch.visit_values(None, |_, _, fields| {
-            if log_record_type(fields, false).is_some_and(is_wanted)
-                && let Some(record) = decode_log_record(fields, false, &mut tape).fields
-            {
-                let record = record.view();
-                match record.cast::<PartitionChangeRecord>() {
-                    Some(change) => apply_partition_change(change, is_live, is_during_shutdown, report, at, state),
-                    None => admin::add_logged(record, &state.names, &mut changes),
-                }
+        if !matters {
+            return;
+        }
+        let is_new = state.cluster.logs.entry(self.cluster).apply(entry);
+        let is_event = is_new && !state.is_replayed(entry, self.cluster);
+        let at = written_at(entry.batch, state);
+        match entry.change {
+            MetadataChange::Topic(id, name) if is_event => state.record_topic_id(name, id, at),
+            MetadataChange::TopicRemoved(id) => _ = state.partitions.replicas.deleted.insert(id, ()),
+            MetadataChange::FeatureLevel(feature, level) if is_event && !entry.batch.is_in_snapshot => {
+                state
+                    .timeline
+                    .changes
+                    .record_at(at, Change::LevelFinalized(feature, level));
             }
-            true
-        });
+            _ => {}
+        }
+
+        let Some((id, change, status)) = broker else { return };
+        let node = state.node_in(self.cluster, id);
+        if is_new {
+            if let BrokerChange::FencingInLog { is_fenced: true, .. } = change {
+                self.infer_session_timeout(node, entry, state);
+            }
+            if self.is_live(entry) && matches!(status, BrokerStatus::ShuttingDown | BrokerStatus::Running) {
+                state.cluster.logs.entry(self.cluster).has_shutdown = status == BrokerStatus::ShuttingDown;
+            }
+            let has_changed = self.apply_status(node, entry, status, state);
+            let listed = match change {
+                _ if has_changed => Some(change),
+                BrokerChange::RegisteredInLog { .. } => Some(change),
+                _ => {
+                    matches!(status, BrokerStatus::Fenced | BrokerStatus::Gone).then_some(BrokerChange::UnchangedInLog)
+                }
+            };
+            if is_event && let Some(change) = listed {
+                state.timeline.changes.record_at(at, Change::Broker(id, change));
+            }
+        }
+        self.update_process(node, entry, is_new, state);
+    }
+
+    /// Applies the `status` in a record. Returns whether the broker's own messages have not shown it yet.
+    fn apply_status(&self, node: NodeId, entry: &LogEntry, status: BrokerStatus, state: &mut State) -> bool {
+        let broker = state.cluster.brokers.all.entry(node);
+        if broker.is_newer_than_record(entry.offset) {
+            return false;
+        }
+        let event = match &entry.change {
+            MetadataChange::BrokerRegistered(profile, _) => BrokerEvent::Registered(profile.incarnation),
+            _ if status == BrokerStatus::Fenced => BrokerEvent::FencedInLog,
+            _ => BrokerEvent::Status(status),
+        };
+        let previous = broker.announced_status();
+        let ends_shutdown = previous.is_stopping() && matches!(event, BrokerEvent::FencedInLog);
+        let has_requests = broker.heartbeat.is_some() || broker.last_attempt.is_some();
+
+        if !self.is_live(entry) && broker.seen.is_none() {
+            broker.status = if ends_shutdown { BrokerStatus::Gone } else { status };
+        } else if !entry.batch.is_in_snapshot {
+            // A heartbeat may have come between the record and its commit.
+            let is_in_order = broker.seen.is_none_or(|seen| seen.last.pdu <= entry.batch.response.pdu);
+            let at = if is_in_order {
+                entry.batch.response
+            } else {
+                self.facts.pdu_ref()
+            };
+            state.apply_broker_event(node, event, at);
+        }
+        !has_requests || (previous != status && !ends_shutdown)
+    }
+
+    /// Makes sure that the broker in a record has a process, and keeps its registration. A record that is not new only fills in
+    /// what is still unknown.
+    fn update_process(&self, node: NodeId, entry: &LogEntry, is_new: bool, state: &mut State) {
+        let pdu = entry.batch.response.pdu;
+        let cluster_id = self.cluster.id(&state.names);
+        let brokers = &mut state.cluster.brokers;
+        let MetadataChange::BrokerRegistered(profile, update) = &entry.change else {
+            brokers.newest_or_add(node, cluster_id, pdu);
+            if is_new && matches!(entry.change, MetadataChange::Unregistered(..)) {
+                brokers.all.entry(node).logged = None;
+            }
+            return;
+        };
+        let logged = LoggedRegistration {
+            incarnation: profile.incarnation,
+            epoch: update.epoch.unwrap_or(-1),
+            listener: profile.first_address(&state.names).unwrap_or(Endpoint::UNKNOWN),
+            pdu,
+        };
+        brokers.record_logged_registration(node, cluster_id, logged);
+        let broker = brokers.all.entry(node);
+        let is_latest = broker.logged.is_none_or(|known| known.epoch < logged.epoch);
+        if is_new || (is_latest && broker.status != BrokerStatus::Gone) {
+            broker.logged = Some(logged);
+        }
+        if is_new {
+            broker.registration_record = Some(pdu);
+        }
+        let owners = &mut state.cluster.registrations.entry(self.cluster).directories;
+        for id in &profile.directories {
+            owners.get_or_insert_with(u128::from_be_bytes(*id), || (node.id, pdu));
+        }
+    }
+
+    /// If a record fences a broker after its last heartbeat, the time in between reveals the session timeout.
+    fn infer_session_timeout(&self, node: NodeId, entry: &LogEntry, state: &mut State) {
+        if entry.batch.is_in_snapshot {
+            return;
+        }
+        let mut bounds = state.timeout_bounds(self.cluster);
+        let Some(broker) = state.cluster.brokers.all.get_mut(&node) else {
+            return;
+        };
+        let Some(heartbeat) = &mut broker.heartbeat else { return };
+        let fenced_at = entry.batch.written_at(heartbeat.history.last.time);
+        heartbeat.history.record_fencing(entry.offset, fenced_at, &mut bounds);
+        *state.timeout_bounds_mut(self.cluster) = bounds;
+    }
+
+    /// Applies the changes of partitions, topics, configs and ACLs in one batch.
+    fn apply_changes(&self, entries: &[LogEntry], state: &mut State) {
+        let [first, ..] = entries else { return };
+        let report = IsrReport {
+            at: first.batch.response,
+            ..IsrReport::new(IsrSource::Log, self.facts, state)
+        };
+        let is_during_shutdown = state.cluster.logs.entry(self.cluster).has_shutdown;
+        let at = written_at(first.batch, state);
+        let mut changes = Vec::new();
+        for entry in entries {
+            let replicas = &mut state.partitions.replicas;
+            match (&entry.change, self.is_live(entry)) {
+                (MetadataChange::PartitionChanged(update), true) => {
+                    let mut change = replicas.apply_change(update.to_isr_update(), report, &state.names);
+                    change.is_during_shutdown = is_during_shutdown;
+                    state.record_partition_change(change, at);
+                }
+                (MetadataChange::PartitionChanged(update), false) => {
+                    replicas.apply(&update.to_isr_update(), report, |_| false);
+                }
+                (change, true) => list_change(change, &state.names, &mut changes),
+                (_, false) => {}
+            }
+        }
         for change in changes {
             state.record_cluster_change(change, at);
         }
     }
 }
 
-/// Applies a PartitionChangeRecord. Unless it `is_live`, it was written before the capture.
-fn apply_partition_change(
-    record: PartitionChangeRecord,
-    is_live: bool,
-    is_during_shutdown: bool,
-    report: IsrReport,
-    written_at: PduRef,
-    state: &mut State,
-) {
-    let Some(update) = IsrUpdate::from_record(record) else {
-        return;
-    };
-    if !is_live {
-        state.partitions.replicas.apply(&update, report, |_| false);
-        return;
+/// The response with a batch, at the time at which that was written. A node fetches late exactly when it is in trouble. The
+/// controller has its own clock, so a timestamp before the capture or after the response is ignored.
+fn written_at(batch: BatchOrigin, state: &State) -> PduRef {
+    let mut at = batch.response;
+    // The timestamp is rounded down, which would put a record before the request that has caused it.
+    let written = Timestamp::from_millis(batch.time_ms.saturating_add(1));
+    if (state.capture.coverage.start..at.time).contains(&written) {
+        at.time = written;
     }
-    let mut change = state.partitions.replicas.apply_change(update, report, &state.names);
-    change.is_during_shutdown = is_during_shutdown;
-    state.record_partition_change(change, written_at);
+    at
+}
+
+/// The broker whose status a record sets, that change, and the new status.
+fn broker_change(entry: &LogEntry) -> Option<(i32, BrokerChange, BrokerStatus)> {
+    let offset = entry.offset;
+    let status_if = |is_fenced| {
+        if is_fenced {
+            BrokerStatus::Fenced
+        } else {
+            BrokerStatus::Running
+        }
+    };
+    Some(match &entry.change {
+        MetadataChange::BrokerRegistered(_, update) => (
+            update.broker,
+            BrokerChange::RegisteredInLog { offset },
+            status_if(update.is_fenced?),
+        ),
+        MetadataChange::BrokerChanged(update) => match update.is_fenced {
+            Some(is_fenced) => (
+                update.broker,
+                BrokerChange::FencingInLog { offset, is_fenced },
+                status_if(is_fenced),
+            ),
+            None if update.starts_shutdown => (
+                update.broker,
+                BrokerChange::ShutdownInLog { offset },
+                BrokerStatus::ShuttingDown,
+            ),
+            None => return None,
+        },
+        MetadataChange::Unregistered(NodeRole::Broker, id) => {
+            (*id, BrokerChange::UnregisteredInLog { offset }, BrokerStatus::Gone)
+        }
+        _ => return None,
+    })
+}
+
+/// Adds what the timeline lists of a record to the `changes` of the records before it.
+fn list_change(change: &MetadataChange, names: &NameTable, changes: &mut Vec<ClusterChange>) {
+    let listed = match change {
+        MetadataChange::Topic(_, name) => Some(ChangeSubject::Topic(*name).becomes(ChangeValue::Created(None))),
+        MetadataChange::TopicRemoved(id) => {
+            Some(ChangeSubject::Topic(names.topic_name_or_id(*id)).becomes(ChangeValue::Deleted))
+        }
+        MetadataChange::Partition(partition) => count_partition(partition, names, changes),
+        MetadataChange::Setting(setting) => Some((**setting).clone()),
+        _ => None,
+    };
+    changes.extend(listed);
+}
+
+/// Counts a new partition for the change that has created or expanded its topic. Returns a new change if there is none.
+fn count_partition(
+    partition: &PartitionUpdate,
+    names: &NameTable,
+    changes: &mut [ClusterChange],
+) -> Option<ClusterChange> {
+    let topic = names.topic_name_or_id(partition.topic);
+    let count = i64::from(partition.index) + 1;
+    // The ConfigRecords of a new topic come between its TopicRecord and its PartitionRecords.
+    let mut recent = changes.iter_mut().rev().take(MAX_REQUESTED);
+    match recent.find(|change| !matches!(change.subject, ChangeSubject::Config(_))) {
+        Some(change) if change.subject == ChangeSubject::Topic(topic) => {
+            change.value = ChangeValue::Created(Some(count));
+        }
+        Some(change) if change.subject == ChangeSubject::PartitionCount(topic) => {
+            change.value = ChangeValue::Number(count);
+        }
+        _ => return Some(ChangeSubject::PartitionCount(topic).becomes(ChangeValue::Number(count))),
+    }
+    None
 }

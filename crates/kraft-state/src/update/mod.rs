@@ -19,6 +19,7 @@ mod group_history;
 pub mod image;
 pub mod latency;
 mod ledger;
+pub(crate) mod log_reading;
 mod metadata_log;
 pub mod pdu;
 mod progress;
@@ -111,9 +112,10 @@ pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
 
     if let Some((message, cluster)) = facts.quorum_message {
         info = quorum::on_message(facts, message, cluster, state);
+        if let Some(news) = facts.log {
+            metadata_log::on_commit(facts, &news.committed, cluster, state);
+        }
     }
-
-    metadata_log::on_message(facts, state);
     merge_named_topics(facts.id, state);
     info
 }

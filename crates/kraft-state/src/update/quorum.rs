@@ -6,10 +6,11 @@ use kraft_protocol::schema::messages::FETCH_RESPONSE;
 use kraft_protocol::util::Direction;
 use kraft_protocol::views::{Body, View};
 
+use crate::facts::image::MetadataChange;
 use crate::facts::quorum::UNKNOWN_SERVER_ERROR;
 use crate::facts::{
-    ChangeSubject, ChangeValue, ClusterName, Facts, LogRecord, PendingQuorumRequest, QuorumContent, QuorumMessage,
-    RequestInfo, VoterChange, quorum,
+    ChangeSubject, ChangeValue, ClusterName, Facts, PendingQuorumRequest, QuorumContent, QuorumMessage, RequestInfo,
+    VoterChange, quorum,
 };
 use crate::model::cluster::broker::LogReader;
 use crate::model::cluster::node_state::{Attempts, ControllerRegistrations, NodeState, SnapshotFetch};
@@ -712,30 +713,24 @@ impl QuorumUpdater<'_> {
     /// leaders, and not necessarily the current one.
     fn apply_control_records(&mut self) {
         let facts = self.facts;
-        if facts.log.is_empty() {
-            return;
-        }
-        let progress = self.state.log(self.cluster).map(|log| log.progress).unwrap_or_default();
-
-        for entry in facts.log {
-            let quorum = self.quorum();
-            let voters = match &entry.record {
-                LogRecord::LeaderChange { leader, voters } => {
-                    if let Ok(epoch) = entry.epoch.try_into() {
-                        quorum.record_past_leader(Leader {
-                            epoch,
-                            node: *leader,
-                            pdu: facts.id,
-                            began: facts.now,
-                        });
-                    }
+        for entry in facts.log.into_iter().flat_map(|news| &news.control) {
+            let voters = match &entry.change {
+                MetadataChange::Elected(leader, voters) => {
+                    self.quorum().record_past_leader(Leader {
+                        epoch: entry.batch.epoch,
+                        node: *leader,
+                        pdu: facts.id,
+                        began: facts.now,
+                    });
                     voters
                 }
-                LogRecord::Voters { voters } => voters,
+                MetadataChange::Voters(voters) => voters,
                 _ => continue,
             };
+            let is_latest = self.state.cluster.logs.entry(self.cluster).apply_voters(entry);
+            let quorum = self.quorum();
             let (known_voters, _) = quorum.voters();
-            if !known_voters.is_empty() && !progress.is_new(entry, facts.connection) {
+            if !known_voters.is_empty() && !is_latest {
                 continue;
             }
             let is_same = voters.len() == known_voters.len() && voters.iter().all(|id| known_voters.contains(id));
@@ -745,8 +740,9 @@ impl QuorumUpdater<'_> {
                 self.node(id).left_voters_at = Some(facts.now);
             }
 
-            let is_change = matches!(entry.record, LogRecord::Voters { .. }) && !is_same && !entry.in_snapshot;
-            if is_change && !self.state.is_replayed(entry, facts) {
+            let is_change =
+                matches!(entry.change, MetadataChange::Voters(_)) && !is_same && !entry.batch.is_in_snapshot;
+            if is_change && !self.state.is_replayed(entry, self.cluster) {
                 let change = ChangeSubject::Voters.becomes(ChangeValue::Brokers(voters[..].into()));
                 self.state.record_cluster_change(change, facts.pdu_ref());
             }

@@ -74,7 +74,7 @@ pub(super) fn finalized_levels(context: &Context) -> SmallVec<(Name, i64, PduId)
     let log = context.state.log(context.state.cluster_name(context.cluster()));
     let levels = log.into_iter().flat_map(|log| log.feature_levels.iter());
     levels
-        .map(|(name, &(level, response))| (name, level.into(), response))
+        .map(|(name, finalized)| (name, finalized.level.into(), finalized.pdu))
         .collect()
 }
 

@@ -1,6 +1,8 @@
-//! Checks for what the metadata log says of brokers and feature levels.
+//! Notes on the metadata records about brokers and feature levels. They are on the response that has the record, and the
+//! timeline lists them once that is committed.
 
-use kraft_state::facts::{LogEntry, LogRecord};
+use kraft_state::facts::LogEntry;
+use kraft_state::facts::image::{BrokerUpdate, MetadataChange, NodeRole};
 use kraft_state::thresholds::LATE_RESPONSE;
 
 use crate::checks::context::Context;
@@ -25,26 +27,30 @@ pub(super) fn on_records(context: &Context, out: &mut Recorder) {
 
 /// The records that were written during the capture, and were not fetched before.
 fn news<'a>(context: &Context<'a>) -> impl Iterator<Item = &'a LogEntry> {
-    let progress = context
-        .state
-        .log(context.state.cluster_of_log(context.facts.connection))
-        .map(|log| log.progress)
-        .unwrap_or_default();
     let Context { facts, state, .. } = *context;
-    let entries = facts.log.iter();
-    entries.filter(move |entry| progress.is_new(entry, facts.connection) && !state.is_replayed(entry, facts))
+    let fetched = facts.log.into_iter().flat_map(|news| &news.fetched);
+    fetched.filter(move |entry| {
+        facts
+            .quorum_message
+            .is_some_and(|(_, cluster)| !state.is_replayed(entry, cluster))
+    })
 }
 
 /// The controller that wrote a record: the leader of its epoch, if that is known.
 fn controller(context: &Context, entry: &LogEntry) -> Option<i32> {
     let quorum = context.state.quorum_of(context.cluster())?;
-    let leader = quorum.leader_of(entry.epoch.try_into().ok()?)?;
+    let leader = quorum.leader_of(entry.batch.epoch)?;
     Some(leader.node)
 }
 
 fn fenced(context: &Context, out: &mut Recorder) {
     for entry in news(context) {
-        let LogRecord::Fenced { broker, fenced: true } = entry.record else {
+        let MetadataChange::BrokerChanged(BrokerUpdate {
+            broker,
+            is_fenced: Some(true),
+            ..
+        }) = entry.change
+        else {
             continue;
         };
         let known = context.state.cluster.brokers.all.get(&context.cluster().node(broker));
@@ -54,7 +60,7 @@ fn fenced(context: &Context, out: &mut Recorder) {
         // the session of a starting or stopped broker has expired.
         let has_asked = beat.is_some_and(|beat| {
             let last = beat.history.last;
-            last.is_leaving && entry.written_at(last.time, context.facts.now) - last.time < LATE_RESPONSE
+            last.is_leaving && entry.batch.written_at(last.time) - last.time < LATE_RESPONSE
         });
         let why = if has_asked {
             " at its own request (fencing or controlled shutdown)"
@@ -77,7 +83,7 @@ fn fenced(context: &Context, out: &mut Recorder) {
 
 fn unregistered(context: &Context, out: &mut Recorder) {
     for entry in news(context) {
-        let LogRecord::Unregistered { broker } = entry.record else {
+        let MetadataChange::Unregistered(NodeRole::Broker, broker) = entry.change else {
             continue;
         };
         let text = match controller(context, entry) {
@@ -95,10 +101,8 @@ fn unregistered(context: &Context, out: &mut Recorder) {
 
 fn finalized(context: &Context, out: &mut Recorder) {
     for entry in news(context) {
-        if let LogRecord::FeatureLevel { feature, level } = entry.record {
-            let level = words::feature_level(&context.state.names.bytes(feature), level);
-            let cause = say!("{feature} was finalized at level {level}", feature, level);
-            out.report(LEVEL_FINALIZED.says(cause, ""));
+        if let MetadataChange::FeatureLevel(feature, level) = entry.change {
+            out.report(LEVEL_FINALIZED.says(words::finalized(feature, level, &context.state.names), ""));
         }
     }
 }
@@ -108,19 +112,14 @@ fn another_process(context: &Context, out: &mut Recorder) {
         return;
     };
     for entry in news(context) {
-        let LogRecord::Registered {
-            broker,
-            incarnation,
-            epoch,
-            ..
-        } = &entry.record
-        else {
+        let MetadataChange::BrokerRegistered(profile, BrokerUpdate { broker, epoch, .. }) = &entry.change else {
             continue;
         };
         let accepted = context.state.broker(cluster, *broker).and_then(|known| known.accepted);
         // The registration response is sent when the record is written. The same epoch must therefore belong to the same
         // process.
-        if let Some(accepted) = accepted.filter(|of| of.epoch == *epoch && of.incarnation != *incarnation) {
+        if let Some(accepted) = accepted.filter(|of| Some(of.epoch) == *epoch && of.incarnation != profile.incarnation)
+        {
             let cause = say!(
                 "In the metadata log, broker {broker} is not the same process as the one that registered",
                 broker = node_id(*broker)

@@ -66,7 +66,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
             fencing::follow_start(context, out);
             shutdown::takes_long(context, out);
         }
-        Body::FetchResponse(_) if !context.facts.log.is_empty() => metadata_log::on_records(context, out),
+        Body::FetchResponse(_) if context.facts.log.is_some() => metadata_log::on_records(context, out),
         _ => {}
     }
 }

@@ -37,7 +37,7 @@ rules! {
 
 /// Checks a change of the leader or the ISR of a partition.
 pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut Recorder) {
-    let at = out.origin.location;
+    let at = change.at.into();
     let target = change.target;
     let partition = Component::Partition(target);
     let update = &change.update;

@@ -5,7 +5,7 @@ use kraft_protocol::util::NameKind;
 use kraft_state::facts::{QuorumContent, Release};
 use kraft_state::raft::log_fetch;
 use kraft_state::thresholds::MIN_OUTAGE_TIME;
-use kraft_state::{NodeId, State};
+use kraft_state::{FinalizedLevel, NodeId, State};
 
 use super::context::{QuorumContext, node_of};
 use crate::{Argument, Finalizer, Finding, Recorder, node_id, rules, say};
@@ -49,7 +49,7 @@ pub(super) fn at_end(out: &mut Finalizer) {
 pub(super) fn too_old(id: NodeId, release: Release, state: &State) -> Option<Finding> {
     let cluster = state.cluster_name(id.cluster);
     let feature = state.names.intern(NameKind::Keyword, METADATA_VERSION);
-    let &(level, seen) = state.log(cluster)?.feature_levels.get(&feature)?;
+    let &FinalizedLevel { level, pdu: seen, .. } = state.log(cluster)?.feature_levels.get(&feature)?;
     let needed = Release::parse(values::metadata_version(level.into())?.as_bytes())?;
     let registered = state.cluster.quorums.node(cluster, id.id)?.supported_level;
     if release >= needed || registered.is_some_and(|(ran, highest)| ran == release && highest >= level) {

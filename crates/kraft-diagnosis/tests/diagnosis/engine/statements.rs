@@ -197,7 +197,7 @@ fn the_default_timeline_only_has_major_events() {
     expect![[r#"
         Timeline
           05:55:42.956  Node 11 is the quorum leader in epoch 2, after node 12 (frame 790)
-          05:56:04.822  Broker 12 was restarted (down for 29 s) (frame 1460)"#]]
+          05:56:04.839  Broker 12 was restarted (down for 29 s) (frame 1462)"#]]
     .assert_eq(&default_timeline(&report_of("healthy/healthy-restart-and-election")));
 
     // Its brokers are running, and its leader has led all along.

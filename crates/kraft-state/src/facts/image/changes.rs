@@ -3,31 +3,36 @@
 use std::sync::Arc;
 
 use kraft_protocol::bytes::{FieldIndex, StructView, Tape};
-use kraft_protocol::decode::records::{BatchHeader, RecordCursor, RecordFields};
+use kraft_protocol::decode::records::{BatchHeader, RecordCursor};
 use kraft_protocol::decode::{decode_log_record, log_record_type, visit_log_records};
 use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::*;
-use kraft_protocol::schema::values::{CONFIG_RESOURCES, enum_name};
+use kraft_protocol::schema::values::{CONFIG_RESOURCES, MIGRATION_STATES, enum_name};
 use kraft_protocol::util::limits::REGISTRATION_ENTRIES;
 use kraft_protocol::util::{Name, NameKind, NameTable};
 use kraft_protocol::views::{Body, BrokerRegistrationChangeRecord, ConfigRecord};
+use smallvec::SmallVec;
 
 use super::placement::Placement;
 use super::profile::{NodeProfile, NodeRole};
-use crate::facts::log::{MAX_VOTERS, VoterIds, read_fencing};
+use crate::facts::cluster_change::{ClusterChange, logged_setting};
+use crate::facts::replicas::{BrokerIds, IsrUpdate, MAX_REPLICAS};
 use crate::facts::versions::MAX_FEATURES;
 
 /// The name of the config with the minimum size of the ISR.
 pub(crate) const MIN_ISR: &[u8] = b"min.insync.replicas";
 
+/// The maximum number of voters that are read per record.
+const MAX_VOTERS: usize = 64;
+
 /// The records that change nothing in a [`MetadataChange`], and that a log may have many of.
-const IRRELEVANT: [u16; 6] = [
-    NO_OP_RECORD.id,
-    PRODUCER_IDS_RECORD.id,
+const IRRELEVANT: [u16; 3] = [NO_OP_RECORD.id, PRODUCER_IDS_RECORD.id, USER_SCRAM_CREDENTIAL_RECORD.id];
+
+/// The records that are nothing but a [`MetadataChange::Setting`].
+const SETTINGS: [u16; 3] = [
     CLIENT_QUOTA_RECORD.id,
     ACCESS_CONTROL_ENTRY_RECORD.id,
     REMOVE_ACCESS_CONTROL_ENTRY_RECORD.id,
-    USER_SCRAM_CREDENTIAL_RECORD.id,
 ];
 
 /// The start or the end of a metadata transaction (KIP-868).
@@ -52,20 +57,60 @@ impl TransactionMark {
         let (_, mark) = MARKS.into_iter().find(|(id, _)| *id == message.id)?;
         Some(mark)
     }
+
+    /// Begins or ends the transaction that holds back `open`. Returns what counts from now on.
+    pub(crate) fn apply<T>(self, open: &mut Option<Vec<T>>) -> Vec<T> {
+        let held = std::mem::replace(open, (self == TransactionMark::Begin).then(Vec::new));
+        held.filter(|_| self == TransactionMark::End).unwrap_or_default()
+    }
 }
 
 /// A change of a broker's registration. `None` stands for what stays.
 #[derive(Clone, Debug, Default)]
 pub struct BrokerUpdate {
-    pub(crate) broker: i32,
-    pub(crate) epoch: Option<i64>,
-    pub(crate) is_fenced: Option<bool>,
+    /// The broker id.
+    pub broker: i32,
+    /// The broker epoch of the registration.
+    pub epoch: Option<i64>,
+    /// Whether the broker is fenced now.
+    pub is_fenced: Option<bool>,
     pub(crate) starts_shutdown: bool,
     /// The directories that remain after others have failed.
     pub(crate) online: Option<Box<[[u8; 16]]>>,
     /// The directories that get no new partitions (KIP-1066).
     pub(crate) cordoned: Option<Box<[[u8; 16]]>>,
 }
+
+/// The first state of a partition, or a change of it.
+#[derive(Clone, Debug)]
+pub struct PartitionUpdate {
+    pub(crate) topic: [u8; 16],
+    pub(crate) index: i32,
+    pub(crate) placement: Placement,
+    /// Whether its leader is elected from outside the ISR (KIP-704).
+    pub(crate) is_unclean: bool,
+}
+
+impl PartitionUpdate {
+    /// The part of a change that the diagnosis follows.
+    pub(crate) fn to_isr_update(&self) -> IsrUpdate {
+        let brokers = |ids: &Option<BrokerIds>| {
+            let ids = ids.as_ref().filter(|ids| !ids.is_empty())?;
+            Some(ids.iter().copied().take(MAX_REPLICAS).collect())
+        };
+        IsrUpdate {
+            topic: self.topic,
+            partition: self.index,
+            replicas: brokers(&self.placement.replicas),
+            isr: brokers(&self.placement.isr),
+            leader: self.placement.leader,
+            is_unclean: self.is_unclean,
+        }
+    }
+}
+
+/// The `node.id`s of voters.
+pub(crate) type VoterIds = SmallVec<i32, 8>;
 
 /// The effect of a record on the state of its cluster. Its large parts are boxed, because many changes may wait for their commit.
 #[derive(Clone, Debug)]
@@ -78,6 +123,8 @@ pub enum MetadataChange {
     ControllerRegistered(Arc<NodeProfile>, i32),
     /// The node with this id was unregistered.
     Unregistered(NodeRole, i32),
+    /// This node has won an election among these voters.
+    Elected(i32, VoterIds),
     /// These are the voters now.
     Voters(VoterIds),
     /// A feature has this finalized level.
@@ -86,14 +133,21 @@ pub enum MetadataChange {
     Topic([u8; 16], Name),
     /// The topic with this id was deleted.
     TopicRemoved([u8; 16]),
-    /// A partition of the topic with this id was created.
-    Partition([u8; 16], i32, Box<Placement>),
-    /// A partition of the topic with this id has changed.
-    PartitionChanged([u8; 16], i32, Box<Placement>),
+    /// A partition was created.
+    Partition(Box<PartitionUpdate>),
+    /// A partition has changed.
+    PartitionChanged(Box<PartitionUpdate>),
     /// `min.insync.replicas` was set or removed, for a topic or else for the cluster.
     MinIsr(Option<Name>, Option<i32>),
     /// The partitions of a topic, or else of all topics, no longer have eligible leaders.
     EligibleCleared(Option<Name>),
+    /// A config, a quota or an ACL has changed. These are only read for the timeline.
+    Setting(Box<ClusterChange>),
+    /// The migration from ZooKeeper has reached another step.
+    Migration {
+        /// Whether the controller waits for brokers to register.
+        waits: bool,
+    },
     /// A transaction begins or ends.
     Transaction(TransactionMark),
     /// The record could not be decoded, so anything may have changed.
@@ -127,49 +181,62 @@ pub struct ChangeReader {
 }
 
 impl ChangeReader {
-    /// The changes in a whole batch.
-    pub fn read(&mut self, batch: &BatchHeader, names: &NameTable) -> Vec<MetadataChange> {
+    /// The changes in a whole batch, each with its offset. Those of settings are left out unless it `reads_settings`.
+    pub fn read(&mut self, batch: &BatchHeader, reads_settings: bool, names: &NameTable) -> Vec<(i64, MetadataChange)> {
         let mut changes = Vec::new();
-        let result = visit_log_records(batch, &mut self.cursor, |_, record| {
-            changes.extend(read_record(record, batch.is_control, &mut self.tape, names));
+        let result = visit_log_records(batch, &mut self.cursor, |offset, record| {
+            let mut add = |change| changes.push((offset, change));
+            let Some(message) = log_record_type(record, batch.is_control) else {
+                return add(MetadataChange::Unknown);
+            };
+            if IRRELEVANT.contains(&message.id) || (!reads_settings && SETTINGS.contains(&message.id)) {
+                return;
+            }
+            if let Some(mark) = TransactionMark::of(message) {
+                return add(MetadataChange::Transaction(mark));
+            }
+            let Some(fields) = decode_log_record(record, batch.is_control, &mut self.tape).fields else {
+                return add(MetadataChange::Unknown);
+            };
+            let record = fields.view();
+            if reads_settings && let Some(setting) = logged_setting(Body::new(record), names) {
+                add(MetadataChange::Setting(setting.into()));
+            }
+            if let Some(change) = read_partition_change(record, names).or_else(|| read_node_change(record, names)) {
+                add(change);
+            }
         });
         if result.is_none() {
-            changes.push(MetadataChange::Unknown);
+            changes.push((batch.next_offset.saturating_sub(1), MetadataChange::Unknown));
         }
         changes
     }
 }
 
-fn read_record(record: &RecordFields, is_control: bool, tape: &mut Tape, names: &NameTable) -> Option<MetadataChange> {
-    let Some(message) = log_record_type(record, is_control) else {
-        return Some(MetadataChange::Unknown);
-    };
-    if IRRELEVANT.contains(&message.id) {
-        return None;
-    }
-    if let Some(mark) = TransactionMark::of(message) {
-        return Some(MetadataChange::Transaction(mark));
-    }
-    match decode_log_record(record, is_control, tape).fields {
-        Some(fields) => read_partition_change(fields.view(), names).or_else(|| read_node_change(fields.view(), names)),
-        None => Some(MetadataChange::Unknown),
-    }
-}
-
 /// Reads a record about topics and partitions. Returns `None` for any other.
 fn read_partition_change(record: StructView, names: &NameTable) -> Option<MetadataChange> {
+    /// The state in which an unclean election leaves a partition (`LeaderRecoveryState`).
+    const RECOVERING: i8 = 1;
+
     let index = FieldIndex::new(&record);
     Some(match Body::new(record.indexed(&index)) {
         Body::PartitionRecord(record) => {
             let mut placement = Placement::read(record.into());
             // An empty list is left out.
             placement.eligible.get_or_insert_default();
-            MetadataChange::Partition(record.topic_id()?, record.partition_id()?, placement.into())
+            MetadataChange::Partition(Box::new(PartitionUpdate {
+                topic: record.topic_id()?,
+                index: record.partition_id()?,
+                placement,
+                is_unclean: false,
+            }))
         }
-        Body::PartitionChangeRecord(record) => {
-            let placement = Placement::read(record.into());
-            MetadataChange::PartitionChanged(record.topic_id()?, record.partition_id()?, placement.into())
-        }
+        Body::PartitionChangeRecord(record) => MetadataChange::PartitionChanged(Box::new(PartitionUpdate {
+            topic: record.topic_id()?,
+            index: record.partition_id()?,
+            placement: Placement::read(record.into()),
+            is_unclean: record.leader_recovery_state() == Some(RECOVERING),
+        })),
         Body::TopicRecord(record) => {
             MetadataChange::Topic(record.topic_id()?, names.intern(NameKind::Topic, record.name()?))
         }
@@ -247,19 +314,30 @@ fn read_node_change(record: StructView, names: &NameTable) -> Option<MetadataCha
         }
         Body::LeaderChangeMessage(record) => {
             let ids = record.voters().filter_map(|voter| voter.voter_id());
-            MetadataChange::Voters(ids.take(MAX_VOTERS).collect())
+            MetadataChange::Elected(record.leader_id()?, ids.take(MAX_VOTERS).collect())
         }
+        Body::ZkMigrationStateRecord(record) => MetadataChange::Migration {
+            waits: enum_name(MIGRATION_STATES, record.zk_migration_state()?) == Some("PRE_MIGRATION"),
+        },
         _ => return None,
     })
 }
 
 fn read_broker_update(record: BrokerRegistrationChangeRecord) -> Option<BrokerUpdate> {
+    // The values of Kafka's `BrokerRegistrationFencingChange`.
+    const FENCE: i8 = 1;
+    const UNFENCE: i8 = -1;
+
     let online: Box<[_]> = record.log_dirs().take(REGISTRATION_ENTRIES).collect();
     let cordoned = record.cordoned_log_dirs();
     Some(BrokerUpdate {
         broker: record.broker_id()?,
         epoch: record.broker_epoch(),
-        is_fenced: read_fencing(record),
+        is_fenced: match record.fenced() {
+            Some(FENCE) => Some(true),
+            Some(UNFENCE) => Some(false),
+            _ => None,
+        },
         starts_shutdown: record.in_controlled_shutdown() == Some(1),
         online: (!online.is_empty()).then_some(online),
         cordoned: cordoned

@@ -5,8 +5,8 @@ mod log_fetch;
 mod placement;
 mod profile;
 
-pub use changes::{BrokerUpdate, ChangeReader, MetadataChange, TransactionMark};
-pub(crate) use changes::{MIN_ISR, parse_min_isr};
+pub use changes::{BrokerUpdate, ChangeReader, MetadataChange, PartitionUpdate, TransactionMark};
+pub(crate) use changes::{MIN_ISR, VoterIds, parse_min_isr};
 pub use log_fetch::{LogFetch, SnapshotPart};
 pub use placement::Placement;
 pub use profile::{FeatureRange, NodeListener, NodeProfile, NodeRole};

@@ -63,6 +63,12 @@ pub struct NodeProfile {
 }
 
 impl NodeProfile {
+    /// The address of the first listener, if that has a host.
+    pub(crate) fn first_address(&self, names: &NameTable) -> Option<Endpoint> {
+        let address = self.listeners.first()?.address;
+        (!names.equals(address.host, b"")).then_some(address)
+    }
+
     /// Reads a complete request or record.
     pub(crate) fn read(node: NodeRegistration, names: &NameTable) -> Option<NodeProfile> {
         let listeners = node.listeners().take(REGISTRATION_ENTRIES).filter_map(|listener| {

@@ -1,125 +1,135 @@
-//! The content of a cluster's metadata log, as far as it was captured.
+//! What the diagnosis keeps of a cluster's metadata log.
 //!
-//! Several nodes fetch the same log, so a record may be captured many times. Each record is applied once, in offset
-//! order, and a node that fetches old records later changes nothing. The records of a snapshot describe the state at
-//! its end, so they all count as the last record before the end offset.
+//! It applies records in the order of their commits. Older ones, which a node that starts fetches later, only fill in what
+//! is unknown. The records of a snapshot describe the state at its end, so they all count as the last record before that.
 
-use kraft_protocol::util::{BoundedMap, ConnectionId, Name, PduId, Timestamp};
+use std::ops::Range;
 
+use kraft_protocol::util::{BoundedMap, Name, PduId, Timestamp, limits};
+
+use crate::facts::LogEntry;
+use crate::facts::image::MetadataChange;
 use crate::facts::versions::MAX_FEATURES;
-use crate::facts::{LogEntry, LogRecord};
 
-/// The end of the records that were applied.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct AppliedEnd {
-    /// The offset after the last record.
+/// Committed batches that follow each other, and the transaction that is open at their end.
+#[derive(Debug, Default)]
+pub(crate) struct BatchRun {
     next_offset: i64,
-    /// The highest leader epoch of any record; `None` before the first.
-    epoch: Option<i64>,
+    transaction: Option<Vec<LogEntry>>,
 }
 
-impl AppliedEnd {
-    /// Whether records that end at `next_offset` were not applied yet. A later leader may reuse offsets that were not committed.
-    fn precedes(self, next_offset: i64, epoch: i64) -> bool {
-        next_offset > self.next_offset || self.epoch.is_some_and(|applied| epoch > applied)
-    }
-
-    /// Moves past records if they are new. Returns whether they were.
-    pub(crate) fn advance_to(&mut self, next_offset: i64, epoch: i64) -> bool {
-        let is_new = self.precedes(next_offset, epoch);
-        if is_new {
-            self.next_offset = next_offset;
-            self.epoch = self.epoch.max(Some(epoch));
+impl BatchRun {
+    /// Adds those records of the next batch to `out` that no transaction holds back, or whose transaction it ends.
+    pub(crate) fn release(
+        &mut self,
+        offsets: Range<i64>,
+        entries: impl Iterator<Item = LogEntry>,
+        out: &mut Vec<LogEntry>,
+    ) {
+        if offsets.start != self.next_offset {
+            // The missing records may have ended it in either way.
+            self.transaction = None;
         }
-        is_new
+        self.next_offset = offsets.end;
+        for entry in entries {
+            match (&entry.change, &mut self.transaction) {
+                (MetadataChange::Transaction(mark), open) => out.extend(mark.apply(open)),
+                (_, Some(held)) if held.len() < limits::UNANCHORED_CHANGES => held.push(entry),
+                _ => out.push(entry),
+            }
+        }
     }
 }
 
-/// The position up to which a metadata log has been applied. Several replicas fetch the same records.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct LogProgress {
-    end: AppliedEnd,
-    /// The connection of the last applied record, if that was part of a snapshot. All records of a snapshot count as
-    /// the same offset, so more of them may follow.
-    snapshot_connection: Option<ConnectionId>,
-}
-
-impl LogProgress {
-    /// Whether a record has not been applied yet.
-    pub fn is_new(&self, entry: &LogEntry, connection: ConnectionId) -> bool {
-        if self.end.precedes(entry.offset.saturating_add(1), entry.epoch) {
-            return true;
-        }
-        // The record may continue the snapshot that is being applied.
-        entry.in_snapshot
-            && self.snapshot_connection == Some(connection)
-            && entry.offset.checked_add(1) == Some(self.end.next_offset)
-    }
-
-    /// Moves past a record if it is new. Returns whether it was.
-    pub(crate) fn advance(&mut self, entry: &LogEntry, connection: ConnectionId) -> bool {
-        if !self.is_new(entry, connection) {
-            return false;
-        }
-        self.snapshot_connection = if entry.in_snapshot { Some(connection) } else { None };
-        self.end.advance_to(entry.offset.saturating_add(1), entry.epoch);
-        true
-    }
+/// The finalized level of a feature.
+#[derive(Clone, Copy, Debug)]
+pub struct FinalizedLevel {
+    /// The level.
+    pub level: i16,
+    /// The response with the record.
+    pub pdu: PduId,
+    offset: i64,
 }
 
 /// The content of a cluster's metadata log.
 #[derive(Debug, Default)]
 pub struct MetadataLog {
-    /// The position up to which records have been applied.
-    pub progress: LogProgress,
-    /// The position up to which the changes of partitions, topics, configs and ACLs have been applied.
-    pub(crate) changes: AppliedEnd,
+    /// The batches at the end of the log, and the older ones that a node fetches meanwhile.
+    latest_run: BatchRun,
+    older_run: BatchRun,
+    /// The offset after the last record that was applied.
+    next_offset: i64,
+    /// Whether that record was part of a snapshot, so that more with its offset may follow.
+    is_in_snapshot: bool,
+    /// The epoch and the offset of the last record that has named the voters.
+    voters_at: (i32, i64),
     /// The first captured high watermark. The records before it are the state at that time, and not events.
     pub(crate) live_from: Option<i64>,
     /// Whether any record was applied.
     pub(crate) has_records: bool,
     /// Whether a broker has begun a controlled shutdown during the capture, and none was unfenced since.
     pub(crate) has_shutdown: bool,
-    /// The finalized level of each feature, and the PDU with the record.
-    pub feature_levels: BoundedMap<Name, (i16, PduId), MAX_FEATURES>,
+    /// The finalized level of each feature.
+    pub feature_levels: BoundedMap<Name, FinalizedLevel, MAX_FEATURES>,
     /// The PDU, and its time, with the record that says that the migration from ZooKeeper is waiting for brokers.
     pub waits_for_migration: Option<(PduId, Timestamp)>,
 }
 
 impl MetadataLog {
-    /// Applies a record in `pdu`. A record that is not new only fills in a feature that is still unknown.
-    pub(crate) fn apply(&mut self, entry: &LogEntry, connection: ConnectionId, pdu: PduId) {
-        self.has_records = true;
-        let is_new = self.progress.advance(entry, connection);
-        if let LogRecord::FeatureLevel { feature, level } = entry.record
-            && (is_new || self.feature_levels.get(&feature).is_none())
-        {
-            self.feature_levels.insert(feature, (level, pdu));
+    /// The run that a committed batch belongs to, and whether that is the latest.
+    pub(crate) const fn run_of(&mut self, first_offset: i64) -> (&mut BatchRun, bool) {
+        if first_offset >= self.latest_run.next_offset {
+            (&mut self.latest_run, true)
+        } else {
+            (&mut self.older_run, false)
         }
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+    /// Whether a record is later than those that were applied.
+    const fn is_new(&self, entry: &LogEntry) -> bool {
+        let continues_snapshot = entry.batch.is_in_snapshot && self.is_in_snapshot;
+        entry.offset >= self.next_offset || (continues_snapshot && entry.offset == self.next_offset - 1)
+    }
 
-    #[test]
-    fn a_record_that_is_fetched_late_keeps_the_timestamp_of_its_controller() {
-        let entry = |time_ms| LogEntry {
-            record: LogRecord::Fenced {
-                broker: 1,
-                fenced: true,
-            },
-            offset: 7,
-            epoch: 1,
-            time_ms,
-            in_snapshot: false,
-        };
-        let at = Timestamp::from_secs;
-        assert_eq!(entry(9_000).written_at(at(1), at(55)), at(9));
-        // A clock that runs ahead or behind, and no time at all.
-        for time_ms in [56_000, 500, -1, i64::MAX, i64::MIN] {
-            assert_eq!(entry(time_ms).written_at(at(1), at(55)), at(55));
+    /// Applies a committed record. Returns whether it is later than those so far.
+    pub(crate) fn apply(&mut self, entry: &LogEntry) -> bool {
+        self.has_records = true;
+        let is_new = self.is_new(entry);
+        if is_new {
+            self.next_offset = entry.offset.saturating_add(1);
+            self.is_in_snapshot = entry.batch.is_in_snapshot;
         }
+        let (offset, response) = (entry.offset, entry.batch.response);
+        match entry.change {
+            MetadataChange::FeatureLevel(feature, level) => {
+                let is_later =
+                    |known: &FinalizedLevel| is_new || (known.offset < offset && !entry.batch.is_in_snapshot);
+                if self.feature_levels.get(&feature).is_none_or(is_later) {
+                    self.feature_levels.insert(
+                        feature,
+                        FinalizedLevel {
+                            level,
+                            pdu: response.pdu,
+                            offset,
+                        },
+                    );
+                }
+            }
+            MetadataChange::Migration { waits: true } => {
+                _ = self.waits_for_migration.get_or_insert((response.pdu, response.time));
+            }
+            MetadataChange::Migration { waits: false } => self.waits_for_migration = None,
+            _ => {}
+        }
+        is_new
+    }
+
+    /// Applies a record that names the voters. Returns whether it is the latest of them, and not from the log's history.
+    pub(crate) fn apply_voters(&mut self, entry: &LogEntry) -> bool {
+        self.has_records = true;
+        let position = (entry.batch.epoch, entry.offset);
+        let is_latest = position >= self.voters_at && self.is_new(entry);
+        self.voters_at = self.voters_at.max(position);
+        is_latest
     }
 }

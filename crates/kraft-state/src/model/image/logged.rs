@@ -10,16 +10,15 @@ use kraft_protocol::util::{Name, limits};
 use super::node::{DirectoryFailure, RegisteredNodes};
 use super::partitions::{PlacedPartition, PlacedTopics};
 use crate::facts::NO_LEADER;
-use crate::facts::image::{BrokerUpdate, MetadataChange, NodeRole, Placement, TransactionMark};
-use crate::facts::log::VoterIds;
+use crate::facts::image::{BrokerUpdate, MetadataChange, NodeRole, PartitionUpdate, Placement, VoterIds};
 use crate::facts::versions::MAX_FEATURES;
 use crate::model::cluster::broker::BrokerStatus;
 
 /// The changes in one batch.
 #[derive(Clone, Debug)]
 pub struct LoggedBatch {
-    /// The changes, in their order.
-    pub changes: Vec<MetadataChange>,
+    /// The changes in their order, each with its offset.
+    pub changes: Vec<(i64, MetadataChange)>,
     /// The first frame that has the batch; 0 in a file.
     pub frame: u32,
 }
@@ -83,7 +82,7 @@ impl LoggedImage {
         let has_brokers = batch
             .changes
             .iter()
-            .any(|change| matches!(change, MetadataChange::BrokerRegistered(..)));
+            .any(|(_, change)| matches!(change, MetadataChange::BrokerRegistered(..)));
         self.apply_changes(batch);
         if has_brokers {
             for node in self.nodes.0.values_mut() {
@@ -94,12 +93,16 @@ impl LoggedImage {
 
     fn apply_changes(&mut self, LoggedBatch { changes, frame }: LoggedBatch) {
         let mut failed_over = Vec::new();
-        for change in changes {
+        for (_, change) in changes {
             if self.gaps > 0 && self.transaction.is_none() {
                 self.follow_failover(&change, &mut failed_over, frame);
             }
             match (change, &mut self.transaction) {
-                (MetadataChange::Transaction(mark), _) => self.apply_mark(mark),
+                (MetadataChange::Transaction(mark), open) => {
+                    for (change, frame) in mark.apply(open) {
+                        self.apply(change, frame);
+                    }
+                }
                 (change, Some(held)) if held.len() < 2 * limits::PARTITIONS => held.push((change, frame)),
                 (_, Some(_)) => self.topics.overflows += 1,
                 (change, None) => self.apply(change, frame),
@@ -109,14 +112,9 @@ impl LoggedImage {
 
     /// Finds the partitions of a failed directory. The controller takes the broker out of each, and then lists the remaining
     /// directories in the same batch (`ReplicationControlManager.handleDirectoriesOffline`).
-    fn follow_failover(
-        &mut self,
-        change: &MetadataChange,
-        preceding: &mut Vec<([u8; 16], i32, Box<Placement>)>,
-        frame: u32,
-    ) {
-        if let MetadataChange::PartitionChanged(topic, index, placement) = change {
-            preceding.push((*topic, *index, placement.clone()));
+    fn follow_failover(&mut self, change: &MetadataChange, preceding: &mut Vec<PartitionUpdate>, frame: u32) {
+        if let MetadataChange::PartitionChanged(update) = change {
+            preceding.push((**update).clone());
             return;
         }
         let preceding = std::mem::take(preceding);
@@ -135,25 +133,15 @@ impl LoggedImage {
             Some(isr) => !isr.contains(&update.broker) && placement.replicas.is_none(),
             None => placement.leader == Some(NO_LEADER),
         };
-        let moved = preceding.iter().rev().take_while(|(.., change)| loses_broker(change));
+        let moved = preceding
+            .iter()
+            .rev()
+            .take_while(|change| loses_broker(&change.placement));
         if broker.failures.len() < limits::REGISTRATION_ENTRIES {
             broker.failures.push(DirectoryFailure {
                 remaining: online.clone(),
-                partitions: moved.map(|(topic, index, _)| (*topic, *index)).collect(),
+                partitions: moved.map(|change| (change.topic, change.index)).collect(),
             });
-        }
-    }
-
-    fn apply_mark(&mut self, mark: TransactionMark) {
-        let held = self.transaction.take();
-        match mark {
-            TransactionMark::Begin => self.transaction = Some(Vec::new()),
-            TransactionMark::Abort => {}
-            TransactionMark::End => {
-                for (change, frame) in held.into_iter().flatten() {
-                    self.apply(change, frame);
-                }
-            }
         }
     }
 
@@ -174,7 +162,7 @@ impl LoggedImage {
                 }
             }
             MetadataChange::Unregistered(role, id) => self.nodes.unregister(role, id, frame),
-            MetadataChange::Voters(voters) => self.voters = voters,
+            MetadataChange::Elected(_, voters) | MetadataChange::Voters(voters) => self.voters = voters,
             MetadataChange::FeatureLevel(feature, level) => {
                 if self.levels.len() < MAX_FEATURES || self.levels.contains_key(&feature) {
                     let offset = self.next_offset.saturating_sub(1);
@@ -183,11 +171,11 @@ impl LoggedImage {
             }
             MetadataChange::Topic(id, name) => self.add_topic(id, Some(name), frame),
             MetadataChange::TopicRemoved(id) => self.remove_topic(id),
-            MetadataChange::Partition(topic, index, placement) => {
+            MetadataChange::Partition(update) => {
                 let gaps = self.gaps;
-                if let Some(partition) = self.partition(topic, index, &placement, frame) {
+                if let Some(partition) = self.partition(&update, frame) {
                     *partition = PlacedPartition {
-                        placement: *placement,
+                        placement: update.placement,
                         frame,
                         leader_frame: frame,
                         directories_frame: frame,
@@ -195,15 +183,15 @@ impl LoggedImage {
                     };
                 }
             }
-            MetadataChange::PartitionChanged(topic, index, change) => {
+            MetadataChange::PartitionChanged(update) => {
                 let gaps = self.gaps;
-                if let Some(partition) = self.partition(topic, index, &change, frame) {
-                    change_partition(partition, *change, gaps, frame);
+                if let Some(partition) = self.partition(&update, frame) {
+                    change_partition(partition, update.placement, gaps, frame);
                 }
             }
             MetadataChange::MinIsr(topic, value) => drop(self.min_isr.insert(topic, (value, frame))),
             MetadataChange::EligibleCleared(topic) => self.clear_eligible(topic),
-            MetadataChange::Transaction(_) => {}
+            MetadataChange::Transaction(_) | MetadataChange::Setting(_) | MetadataChange::Migration { .. } => {}
             MetadataChange::Unknown => self.gaps = self.gaps.saturating_add(1),
         }
     }
@@ -245,10 +233,11 @@ impl LoggedImage {
         }
     }
 
-    /// The partition that is about to get `change`. Returns `None` if it does not fit.
-    fn partition(&mut self, id: [u8; 16], index: i32, change: &Placement, frame: u32) -> Option<&mut PlacedPartition> {
+    /// The partition that is about to get `update`. Returns `None` if it does not fit.
+    fn partition(&mut self, update: &PartitionUpdate, frame: u32) -> Option<&mut PlacedPartition> {
+        let (id, index) = (update.topic, update.index);
         self.add_topic(id, None, frame);
-        if let Some(eligible) = &change.eligible {
+        if let Some(eligible) = &update.placement.eligible {
             let name = self.topics.get(id)?.name;
             if !eligible.is_empty() {
                 self.topics.partition(id, index)?;

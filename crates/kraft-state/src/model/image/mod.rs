@@ -1,9 +1,10 @@
-//! The state of each cluster as its operator sees it: nodes, features, partitions and directories. Only tables show it.
+//! The state of each cluster as its operator sees it: nodes, features, partitions and directories.
 //!
 //! ```text
-//! Fetch responses ──► sequence.rs ──────────► replay.rs ───────────► logged.rs ──┐
+//!                                        ┌──► update/metadata_log.rs ──► the diagnosis and the timeline
+//! Fetch responses ──► sequence.rs ───────┴──► replay.rs ───────────► logged.rs ──┐
 //!                     each batch once,        in the order of                    ├──► query/image
-//!                     when its fate is known  offsets, from a snapshot           │
+//!                     when it is committed    offsets, from a snapshot           │
 //! other messages ──────────────────────────────────────────────────► observed.rs ┘
 //! ```
 //!

@@ -7,14 +7,14 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use foldhash::HashSet;
 use kraft_protocol::util::{PduRef, limits};
 
 use super::logged::{LoggedBatch, LoggedImage};
-use super::sequence::{BatchFate, LogSequence, SettledBatch};
-use crate::facts::image::{MetadataChange, NodeRole, TransactionMark};
+use super::sequence::LogSequence;
+use crate::facts::BatchOrigin;
+use crate::facts::image::MetadataChange;
 
-/// A snapshot of which not all chunks were seen yet.
+/// The chunks of a snapshot that were seen so far, from its start and without a gap.
 #[derive(Debug)]
 pub(crate) struct SnapshotLoad {
     /// Its end offset and its size in bytes.
@@ -24,7 +24,7 @@ pub(crate) struct SnapshotLoad {
     pub(crate) image: LoggedImage,
 }
 
-/// The batches whose fate is decided.
+/// The committed batches.
 #[derive(Debug, Default)]
 pub(crate) struct SettledLog {
     pub(crate) image: LoggedImage,
@@ -32,17 +32,11 @@ pub(crate) struct SettledLog {
     after_gap: BTreeMap<i64, (i64, LoggedBatch)>,
     /// The number of those batches and of their changes.
     weight: usize,
-    /// The brokers that a record has named which did not count in the end.
-    retracted: HashSet<i32>,
-    /// The brokers that the open transaction has named; `None` outside of a transaction.
-    in_transaction: Option<HashSet<i32>>,
 }
 
 impl SettledLog {
-    pub(crate) fn add(&mut self, batch: SettledBatch<LoggedBatch>) {
-        self.follow_brokers(&batch);
-        let SettledBatch { offsets, fate, content } = batch;
-        if fate == BatchFate::Replaced || offsets.end <= self.image.next_offset() {
+    pub(crate) fn add(&mut self, offsets: Range<i64>, content: LoggedBatch) {
+        if offsets.end <= self.image.next_offset() {
             return;
         }
         match self.after_gap.range_mut(..offsets.start).next_back() {
@@ -79,46 +73,20 @@ impl SettledLog {
             self.image.apply_batch(offset..end, batch);
         }
     }
-
-    /// Records the brokers in a batch that was replaced, or in a transaction that was aborted.
-    fn follow_brokers(&mut self, batch: &SettledBatch<LoggedBatch>) {
-        for change in &batch.content.changes {
-            let named = match (batch.fate, change) {
-                (BatchFate::Replaced, _) => &mut self.retracted,
-                (_, MetadataChange::Transaction(mark)) => {
-                    let ended = self.in_transaction.take();
-                    match mark {
-                        TransactionMark::Begin => self.in_transaction = Some(HashSet::default()),
-                        TransactionMark::Abort => self.retracted.extend(ended.into_iter().flatten()),
-                        TransactionMark::End => {}
-                    }
-                    continue;
-                }
-                _ => match &mut self.in_transaction {
-                    Some(named) => named,
-                    None => continue,
-                },
-            };
-            if named.len() < limits::BROKERS {
-                named.extend(broker_of(change));
-            }
-        }
-    }
 }
 
-/// The broker whose registration a change is about.
-fn broker_of(change: &MetadataChange) -> Option<i32> {
-    match change {
-        MetadataChange::BrokerRegistered(_, update) | MetadataChange::BrokerChanged(update) => Some(update.broker),
-        MetadataChange::Unregistered(NodeRole::Broker, id) => Some(*id),
-        _ => None,
-    }
+/// A batch that waits for its commit.
+#[derive(Debug)]
+pub(crate) struct FetchedBatch {
+    pub(crate) origin: BatchOrigin,
+    pub(crate) is_control: bool,
+    pub(crate) changes: Vec<(i64, MetadataChange)>,
 }
 
 /// All that was seen of the metadata log of one cluster.
 #[derive(Debug, Default)]
 pub(crate) struct LogReplay {
-    pub(crate) sequence: LogSequence<LoggedBatch>,
+    pub(crate) sequence: LogSequence<FetchedBatch>,
     pub(crate) settled: SettledLog,
     pub(crate) snapshot: Option<SnapshotLoad>,
     /// The last response with the log or its high watermark.
@@ -155,23 +123,13 @@ impl LogReplay {
         image.is_complete() && image.next_offset() >= self.high_watermark
     }
 
-    /// The state after all records that were not replaced, including those that were not seen to be committed.
+    /// The state after all committed records, including those after a gap.
     pub(crate) fn image(&self) -> Cow<'_, LoggedImage> {
-        let after_gap = self.settled.after_gap.iter();
-        let mut batches: Vec<(Range<i64>, &LoggedBatch)> =
-            after_gap.map(|(offset, (end, batch))| (*offset..*end, batch)).collect();
-        let unsettled = self.sequence.unsettled();
-        let kept = unsettled.filter(|batch| batch.fate != BatchFate::Replaced);
-        if batches.is_empty() && kept.clone().all(|batch| batch.content.changes.is_empty()) {
-            return Cow::Borrowed(&self.settled.image);
+        let mut image = Cow::Borrowed(&self.settled.image);
+        for (offset, (end, batch)) in &self.settled.after_gap {
+            image.to_mut().apply_batch(*offset..*end, batch.clone());
         }
-        batches.extend(kept.map(|batch| (batch.offsets, batch.content)));
-
-        let mut image = self.settled.image.clone();
-        for (offsets, batch) in batches {
-            image.apply_batch(offsets, batch.clone());
-        }
-        Cow::Owned(image)
+        image
     }
 
     /// The offset after the last record that was seen.
@@ -179,15 +137,5 @@ impl LogReplay {
         let after_gap = self.settled.after_gap.last_key_value().map(|(_, (end, _))| *end);
         let unsettled = self.sequence.unsettled().last().map(|batch| batch.offsets.end);
         unsettled.or(after_gap).unwrap_or(self.settled.image.next_offset())
-    }
-
-    /// Whether a record about a broker was replaced or aborted.
-    pub(crate) fn has_retracted(&self, broker: i32) -> bool {
-        let replaced = self
-            .sequence
-            .unsettled()
-            .filter(|batch| batch.fate == BatchFate::Replaced);
-        let mut changes = replaced.flat_map(|batch| &batch.content.changes);
-        self.settled.retracted.contains(&broker) || changes.any(|change| broker_of(change) == Some(broker))
     }
 }

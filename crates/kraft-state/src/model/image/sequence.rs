@@ -133,7 +133,7 @@ impl<T> LogSequence<T> {
     }
 
     /// The batches that wait, in the order of their offsets, each with its fate so far.
-    pub fn unsettled(&self) -> impl Iterator<Item = SettledBatch<&T>> + Clone {
+    pub fn unsettled(&self) -> impl Iterator<Item = SettledBatch<&T>> {
         self.waiting.iter().map(|(&(offset, _), batch)| SettledBatch {
             offsets: offset..batch.next_offset,
             fate: self.fate_of(batch),

@@ -175,6 +175,8 @@ pub struct PartitionChange {
     pub target: TopicPartition,
     /// The new leader and ISR.
     pub update: IsrUpdate,
+    /// The response that has the change.
+    pub at: PduRef,
     /// Whether a broker is in controlled shutdown, or has not returned from it.
     pub is_during_shutdown: bool,
     /// The brokers by which the ISR has grown.
@@ -300,6 +302,7 @@ impl ReplicaSets {
             }
         }
         PartitionChange {
+            at: report.at,
             target,
             update,
             is_during_shutdown: false,

@@ -5,9 +5,7 @@
 //! a filter can count it.
 
 use foldhash::HashSet;
-use kraft_protocol::util::{
-    BoundedMap, Cache, Name, Overflow, PduId, PduRef, SearchCursor, TimeDelta, Timestamp, limits,
-};
+use kraft_protocol::util::{BoundedMap, Cache, Name, Overflow, PduId, PduRef, SearchCursor, TimeDelta, limits};
 
 use crate::facts::{ClientKey, Vote, VoterChange};
 use crate::model::ids::ProcessId;
@@ -82,8 +80,8 @@ pub enum BrokerChange {
         /// The offset of the record.
         offset: i64,
     },
-    /// A record in the metadata log fences or unregisters the broker, but its status stays. The record has a finding, and
-    /// this keeps its place among the changes of its PDU.
+    /// A record in the metadata log fences or unregisters the broker, but its status stays. The timeline lists the
+    /// finding of the record in its place.
     UnchangedInLog,
 }
 
@@ -124,6 +122,8 @@ pub enum Change {
     Cluster(ClusterChangeId),
     /// The topic with this name was deleted and created again.
     TopicRecreated(Name),
+    /// The metadata log gives this feature this level.
+    LevelFinalized(Name, i16),
 
     /// A node requests votes.
     VoteRequested(ElectionRound),
@@ -210,7 +210,7 @@ impl Change {
     const fn is_always_new(self) -> bool {
         matches!(
             self,
-            Change::Broker(..) | Change::Cluster(_) | Change::TopicRecreated(_)
+            Change::Broker(..) | Change::Cluster(_) | Change::TopicRecreated(_) | Change::LevelFinalized(..)
         )
     }
 }
@@ -224,8 +224,10 @@ pub struct ChangeId(u32);
 pub struct Changes {
     by_id: BoundedMap<ChangeId, Change, { limits::CHANGES }>,
     ids: Cache<Change, ChangeId, { limits::CHANGES }>,
-    /// The times of the changes that may have happened long before their PDU, such as those in the metadata log.
-    times: Cache<ChangeId, Timestamp, { limits::CHANGES }>,
+    /// The time and the evidence of the changes that may have happened before the PDU that shows them.
+    origins: Cache<ChangeId, PduRef, { limits::CHANGES }>,
+    /// The last response that has committed metadata records.
+    last_commit: Option<PduId>,
     next_id: u32,
     /// Each change with the PDU that shows it, in capture order.
     entries: Vec<(PduId, ChangeId)>,
@@ -255,15 +257,21 @@ impl Changes {
         self.entries.push((pdu, id));
     }
 
-    /// Like [`record`](Self::record), for a change that is no repetition and has happened at the time of `at`.
+    /// Like [`record`](Self::record), for a change that is no repetition and has happened at the time of `at`. That is the
+    /// newest PDU, or has a metadata record that the newest one [commits](Self::begin_commit).
     pub(crate) fn record_at(&mut self, at: PduRef, change: Change) {
-        self.times.insert(ChangeId(self.next_id), at.time);
-        self.record(at.pdu, change);
+        self.origins.insert(ChangeId(self.next_id), at);
+        self.record(self.last_commit.map_or(at.pdu, |commit| commit.max(at.pdu)), change);
     }
 
-    /// The time at which a change has happened. Returns `None` if that is the time of its PDU.
-    pub fn time_of(&self, id: ChangeId) -> Option<Timestamp> {
-        self.times.get(&id).copied()
+    /// Lets the newest PDU show the changes of the metadata records that it commits.
+    pub(crate) const fn begin_commit(&mut self, pdu: PduId) {
+        self.last_commit = Some(pdu);
+    }
+
+    /// The time of a change, and the PDU that is its evidence. Returns `None` if those are of the PDU that shows it.
+    pub fn origin_of(&self, id: ChangeId) -> Option<PduRef> {
+        self.origins.get(&id).copied()
     }
 
     /// The changes that `pdu` shows, except for evicted ones.

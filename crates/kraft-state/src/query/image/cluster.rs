@@ -126,19 +126,14 @@ impl ClusterImage<'_> {
             .find_map(|observed| observed.racks.get(&id))?
     }
 
-    /// Whether a record about a broker was replaced by a later leader, or belongs to a transaction that was aborted.
-    pub fn has_retracted(&self, broker: i32) -> bool {
-        self.replay.is_some_and(|replay| replay.has_retracted(broker))
-    }
-
     /// The status of a broker according to the log, or else to its heartbeats.
     pub(super) fn broker_status(&self, id: i32) -> BrokerStatus {
         match self.broker(id).map(|broker| broker.status) {
-            Some(BrokerStatus::Unknown) | None if !self.has_retracted(id) => {
+            Some(BrokerStatus::Unknown) | None => {
                 let broker = self.state.cluster.brokers.all.get(&self.state.node_in(self.name, id));
                 broker.map(|broker| broker.status).unwrap_or_default()
             }
-            status => status.unwrap_or_default(),
+            Some(status) => status,
         }
     }
 }

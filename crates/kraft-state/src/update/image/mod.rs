@@ -1,7 +1,6 @@
 //! Updates the state of clusters that the tables show. Only a report needs it.
 
 mod directories;
-mod log;
 mod nodes;
 mod topics;
 
@@ -17,18 +16,14 @@ use crate::state::State;
 /// Applies a message, after the other updates.
 #[inline]
 pub fn apply(facts: &Facts, state: &mut State) {
-    // These are most messages.
-    if facts.partitions.is_empty() || facts.quorum_message.is_some() {
+    // Most messages have partitions. A list that is cut off would look like a shorter one.
+    if facts.partitions.is_empty() && facts.is_complete {
         apply_other(facts, state);
     }
 }
 
 fn apply_other(facts: &Facts, state: &mut State) {
     match Body::new(facts.message) {
-        Body::FetchResponse(_) => log::on_fetch_response(facts, state),
-        Body::FetchSnapshotResponse(_) => log::on_snapshot_response(facts, state),
-        // A list that is cut off would look like a shorter one.
-        _ if !facts.is_complete => {}
         Body::BrokerRegistrationRequest(request) => nodes::on_broker_registration(facts, request, state),
         Body::BrokerRegistrationResponse(response) => nodes::on_registration_response(facts, response, state),
         Body::ControllerRegistrationRequest(request) => nodes::on_controller_registration(facts, request, state),

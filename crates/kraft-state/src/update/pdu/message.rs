@@ -1,14 +1,14 @@
 //! Reads the [`Facts`] of a message, with what the state knows about its connection.
 
 use kraft_protocol::bytes::{ByteRange, StructView, Tape};
-use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::views::{AnyMessage, Body};
 
 use super::{DecodedPdu, Dissection, MessageBody, Pdu};
+use crate::facts::image::LogFetch;
 use crate::facts::{
     ApiVersions, ClientKey, Facts, FetchedPartition, ForwardedClient, GroupRequest, GroupResponse, HeartbeatRequest,
-    HeartbeatResponse, MessageContent, QuorumMessage, Registration, RequestInfo, ResponseErrors, SaslStep, group, log,
+    HeartbeatResponse, MessageContent, QuorumMessage, Registration, RequestInfo, ResponseErrors, SaslStep, group,
     metadata, quorum,
 };
 use crate::model::connection::PendingRequest;
@@ -21,7 +21,6 @@ pub struct MessageParts<'a> {
     client: ClientKey,
     quorum_message: Option<QuorumMessage<'a>>,
     content: MessageContent<'a>,
-    log: Vec<log::LogEntry>,
 }
 
 impl<'a> DecodedPdu<'a> {
@@ -36,7 +35,6 @@ impl<'a> DecodedPdu<'a> {
             client,
             quorum_message: quorum::read(body.view, self.request_info().quorum_request().is_some()),
             content: self.read_content(body, client, state).unwrap_or(MessageContent::Other),
-            log: read_log_entries(body.kind, self.pdu, self.tape, state),
         }
     }
 
@@ -77,7 +75,7 @@ impl<'a> DecodedPdu<'a> {
             errors,
             correlation_id: self.new_pdu.correlation_id,
             content: &parts.content,
-            log: &parts.log,
+            log: None,
             quorum_message: parts
                 .quorum_message
                 .as_ref()
@@ -171,7 +169,7 @@ impl<'a> DecodedPdu<'a> {
 
 /// Whether the decoding of other messages may depend on a PDU. It may announce a secret SASL token, give topic ids their
 /// names, or name the broker that its response is about.
-pub fn affects_other_messages(dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) -> bool {
+pub fn affects_other_messages(dissection: &Dissection, pdu: &Pdu, tape: &Tape) -> bool {
     const OF_SESSION: [i16; 3] = [
         API_VERSIONS_REQUEST.key,
         SASL_HANDSHAKE_REQUEST.key,
@@ -185,15 +183,8 @@ pub fn affects_other_messages(dissection: &Dissection, pdu: &Pdu, tape: &Tape, s
         || dissection.inner.is_some()
         || metadata::names_topic_ids(kind)
         || AnyMessage::from(view).broker_id().is_some()
-        || !read_log_entries(kind, pdu, tape, state).is_empty()
-}
-
-/// Reads the records of the metadata log, which only Fetch and FetchSnapshot responses can have.
-fn read_log_entries(kind: &MessageSpec, pdu: &Pdu, tape: &Tape, state: &State) -> Vec<log::LogEntry> {
-    if kind.id != FETCH_RESPONSE.id && kind.id != FETCH_SNAPSHOT_RESPONSE.id {
-        return Vec::new();
-    }
-    log::entries(tape, pdu.captured, &state.names)
+        || kind.id == FETCH_SNAPSHOT_RESPONSE.id
+        || LogFetch::read(view).is_some_and(|fetch| !fetch.batches.is_empty())
 }
 
 /// Reads the top-level error code of a response, and its bytes in the PDU.

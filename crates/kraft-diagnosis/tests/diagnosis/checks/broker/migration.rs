@@ -22,7 +22,7 @@ fn log_migration_state(scenario: &mut Scenario, state: u8) {
     const ZK_MIGRATION_STATE: u8 = 21;
     let connection = scenario.connect(HOST_1);
     scenario.request(connection, 12, &log_fetch_request(9, 40));
-    let state_record = record(0, &metadata_record(ZK_MIGRATION_STATE, 0, &[&[state]]));
+    let state_record = record(0, &metadata_record(ZK_MIGRATION_STATE, 0, &[&[state], &[0]]));
     scenario.respond(
         connection,
         &log_fetch_response(0, (1, 7), 41, batch(40, 0, &[state_record])),

@@ -76,6 +76,8 @@ fn a_broker_in_the_metadata_log_is_gone_when_its_controlled_shutdown_ends() {
         let records = batch(offset, 0, &[record(0, &value)]);
         scenario.request(connection, 12, &log_fetch_request(9, offset));
         scenario.respond(connection, &log_fetch_response(0, (1, 7), offset, records));
+        scenario.request(connection, 12, &log_fetch_request(9, offset + 1));
+        scenario.respond(connection, &log_fetch_response(0, (1, 7), offset + 1, Vec::new()));
         assert_eq!(first_cell(&scenario, "brokers", "State"), state);
     }
 }

@@ -7,12 +7,13 @@ use kafka_protocol::messages::{
     DeleteTopicsRequest, DeleteTopicsResponse, MetadataRequest, MetadataResponse, TopicName,
 };
 use kraft_diagnosis::Certainty;
-use kraft_testing::batches::{METADATA_TOPIC, batch, fetch_response, metadata_record, record};
+use kraft_testing::batches::{batch, metadata_record, record};
 use kraft_testing::consumer::Consumer;
 use kraft_testing::recordings::{only_alarm, report_of_recording};
 use kraft_testing::reports::report;
 use kraft_testing::scenario::{Address, CONTROLLER, CONTROLLER_2, HOST_2, Scenario};
 use kraft_testing::scenes::clients::orders;
+use kraft_testing::scenes::metadata_log::committed_response;
 use kraft_testing::scenes::progress::{
     NOTHING, Produce, TOPIC_ID, fetch_as_follower, produce_to, records, report_isr, reported_rules, rules_after,
 };
@@ -244,9 +245,14 @@ fn elect_uncleanly(scenario: &mut Scenario, last_in_sync: Option<u8>) {
     // This response ties the topic id to the name.
     report_isr(scenario, 0, &[1, 2, 3]);
     for (offset, change) in (0..).zip(changes) {
-        let mut response = fetch_response(METADATA_TOPIC, batch(offset, 0, &[record(0, &change)]));
-        response.responses[0].partitions[0].high_watermark = offset;
+        let response = committed_response(offset, batch(offset, 0, &[record(0, &change)]));
         fetch_as_follower(scenario, CONTROLLER_2, offset, &response);
+        fetch_as_follower(
+            scenario,
+            CONTROLLER_2,
+            offset + 1,
+            &committed_response(offset + 1, Vec::new()),
+        );
     }
 }
 
