@@ -7,7 +7,7 @@ use kafka_protocol::messages::{
     DeleteTopicsRequest, DeleteTopicsResponse, MetadataRequest, MetadataResponse, TopicName,
 };
 use kraft_diagnosis::Certainty;
-use kraft_testing::batches::{batch, metadata_record, record};
+use kraft_testing::batches::{batch, fetch_response, metadata_record, record};
 use kraft_testing::consumer::Consumer;
 use kraft_testing::recordings::{only_alarm, report_of_recording};
 use kraft_testing::reports::report;
