@@ -1,4 +1,4 @@
-//! With the feature `plugin`, generates bindings from `wrapper.h` and compiles the C shim, using the headers of the
+//! With the feature `plugin`, generates bindings from `wrapper.h` and compiles the C files, using the headers of the
 //! Wireshark that pkg-config finds.
 //!
 //! Where pkg-config does not know Wireshark, as on Windows, set two environment variables:
@@ -32,26 +32,57 @@ or run ./install.sh. (kraftshark alone does not need it: add --no-default-featur
     /// The folder with the C files of the interface to epan.
     const C_FOLDER: &str = "src/epan/c";
 
-    /// The parts of epan's API that need bindings. Their dependencies are included. A function that may throw an
-    /// exception needs a wrapper in `guard.c` instead.
-    const FUNCTIONS: &str = "proto_registrar_get_byname|dissector_handle_get_dissector_name|proto_item_add_subtree\
-        |proto_get_(first|next)_protocol_field|col_(add|append|set)_str|init_srt_table(_row)?|add_srt_table_data|kraft_.*";
-    const VARIABLES: &str = "WIRESHARK_VERSION_(MAJOR|MINOR)|ITEM_LABEL_LENGTH|BASE_SHOW_UTF_8_PRINTABLE|COL_(PROTOCOL|INFO)\
-        |PI_(MALFORMED|PROTOCOL|UNDECODED|REQUEST_CODE|RESPONSE_CODE|SEQUENCE|CHAT|NOTE|WARN|ERROR)|proto_kraft\
-        |MN_(INCREASE|SET|SET_FLAGS)|TAP_PACKET_(DONT_REDRAW|REDRAW)|KRAFT_(KAFKA|TLS|OTHER|RECORDS|MESSAGES|BASELINE)";
-    const TYPES: &str = "hf_register_info|ei_register_info|value_string|e_guid_t|nstime_t|ft_framenum_type|ftenum|field_display_e\
-        |srt_data_t|kraft_.*";
+    /// The functions that Rust may call. None of them throws an exception, if `src/epan/wrappers` calls it. One that may throw
+    /// has to be called in C.
+    const FUNCTIONS: &[&str] = &[
+        "kraft_(try_.*|new_.*|register_plugin|run_steps|is_.*|file_offset|last_displayed_frame|.*_passed_filter)",
+        "kraft_(ipv4_id|severity_names|flush_stdout)",
+        "g_(filename_to_uri|free|get_prgname|malloc0|ptr_array_free|strdup|strfreev|string_(new|free))",
+        "wmem_(alloc|memdup|epan_scope|tree_(new|insert32|lookup32_le))",
+        "wmem_list_(count|tail|frame_(prev|data)|remove_frame)",
+        "report_(warning|failure)|ws_log",
+        "register_(init|cleanup|postseq_cleanup|shutdown|final_registration)_routine|register_postdissector",
+        "proto_(get_(id_by_filter_name|protocol_filter_name|(first|next)_protocol_field)|is_protocol_enabled)",
+        "proto_(registrar_get_(nth|byname)|find_first_finfo|construct_match_selected_string)|find_protocol_by_id",
+        "tree_expanded_set|expert_get_highest_severity|(try_val_to_str|str_to_val)|epan_dissect_(new|free)",
+        "tvb_((captured|reported)_length|get_(ptr|ds_tvb)|raw_offset|new_child_real_data|set_fragment)|add_new_data_source",
+        "col_((get|set)_writable|get_text|add_str|append_sep_str|set_str)|p_(get|add)_proto_data|mark_frame_as_depended_upon",
+        "(register|find)_dissector(_table|_add_dependency)?|create_dissector_handle|dtbl_entry_get_(initial_)?handle",
+        "dissector_(add_(uint|uint_range_with_preference|for_decode_as)|get_(default_)?(uint|string)_handle)",
+        "dissector_(is_uint_changed|table_foreach|handle_get_(dissector_name|protocol_(index|short_name)))",
+        "heur_dissector_add|find_heur_dissector_by_unique_short_name|register_decode_as|decode_as_default_.*",
+        "find_(or_create_)?conversation(_pinfo|_strat(_xtd)?)?|get_tcp_(conversation_data|stream_count)",
+        "conversation_(new|(get|add)_proto_data|get_dissector|set_dissector_from_frame_number)",
+        "prefs_(register_(protocol|(bool|uint|range|directory|filename)_preference)|find_(module|preference))",
+        "prefs_((get|set)_bool_value|get_range_value)|range_empty",
+        "register_tap|find_tap_id|(register|remove|have)_tap_listener|tap_queue_packet",
+        "tap_listeners_require_dissection|union_of_tap_listener_flags",
+        "register_follow_stream|get_follow_(by_name|(conv|index|address)_func)|tcp_port_to_display|follow_tvb_tap_listener",
+        "stats_tree_(register_plugin|manip_node_int)|register_srt_table|init_srt_table(_row)?|add_srt_table_data",
+        "register_stat_tap(_table)?_ui|stat_tap_(init_table(_row)?|add_table|[gs]et_field_data)",
+        "process_stat_cmd_arg|start_requested_stats|register_export_object|register_conversation_filter",
+        "funnel_get_funnel_ops|frame_data_sequence_find",
+    ];
+    const VARIABLES: &str = "WIRESHARK_VERSION_(MAJOR|MINOR)|ITEM_LABEL_LENGTH|BASE_SHOW_UTF_8_PRINTABLE|COL_(PROTOCOL|INFO|EXPERT)\
+        |PI_(MALFORMED|PROTOCOL|UNDECODED|REQUEST_CODE|RESPONSE_CODE|SEQUENCE|CHAT|NOTE|WARN|ERROR)\
+        |TL_REQUIRES_(NOTHING|PROTO_TREE)|TH_ACK|MSP_FLAGS_GOT_ALL_SEGMENTS|DESEGMENT_ONE_MORE_SEGMENT|PINFO_HAS_TS\
+        |MAX_DECODE_AS_PROMPT_LEN";
+    const TYPES: &str = "e_guid_t|ft_framenum_type|field_display_e|srt_data_t|stat_data_t|tcp_multisegment_pdu|tlsinfo\
+        |address_type|proto_item|tcpinfo|wtap_rec|export_object_(list|entry)_t|kraft_.*";
 
-    /// Types that Rust only uses as pointers. Their layout depends on the Wireshark version, so it is hidden.
-    const OPAQUE: &str = "_packet_info|tvbuff|_proto_node|epan_column_info|dissector_handle\
-        |epan_dissect|_srt_stat_table";
+    /// The types with bit fields, and the large ones of which Rust reads nothing.
+    const OPAQUE: &str = "_frame_data|_packet_info__bindgen_ty_1|wtap_rec|conversation|_srt_stat_table";
+
+    /// The versions in which epan has changed what Rust uses. Each is a `cfg` flag, such as `since_4_4`.
+    const CHANGED_IN: [(u32, u32); 4] = [(4, 2), (4, 4), (4, 6), (5, 0)];
 
     pub(crate) fn build() {
         println!("cargo:rerun-if-changed=wrapper.h");
         println!("cargo:rerun-if-changed={C_FOLDER}");
         let include_paths = find_include_paths();
-        generate_bindings(&include_paths);
-        compile_shim(&include_paths);
+        let bindings = generate_bindings(&include_paths);
+        set_version_flags(&bindings);
+        compile_c(&include_paths);
         configure_linker();
         println!("cargo:rerun-if-env-changed=KRAFT_WERROR");
     }
@@ -94,20 +125,21 @@ or run ./install.sh. (kraftshark alone does not need it: add --no-default-featur
         }
     }
 
-    fn generate_bindings(include_paths: &[PathBuf]) {
+    /// Writes the bindings, and returns them.
+    fn generate_bindings(include_paths: &[PathBuf]) -> String {
         let bindings = bindgen::Builder::default()
             .header("wrapper.h")
             .clang_args(include_paths.iter().map(|path| format!("-I{}", path.display())))
-            .allowlist_function(FUNCTIONS)
+            .allowlist_function(FUNCTIONS.join("|"))
             .allowlist_var(VARIABLES)
             .allowlist_type(TYPES)
             // Newer headers have a flexible array in `range_t`, for which bindgen generates unsafe methods.
             .wrap_unsafe_ops(true)
             .opaque_type(OPAQUE)
-            .blocklist_item("_packet_info__bindgen_ty_1")
             .prepend_enum_name(false)
             .generate_comments(false)
-            .layout_tests(false)
+            .layout_tests(true)
+            .derive_debug(false)
             .derive_default(true)
             .merge_extern_blocks(true)
             .rust_edition(bindgen::RustEdition::Edition2024)
@@ -118,7 +150,26 @@ or run ./install.sh. (kraftshark alone does not need it: add --no-default-featur
             .unwrap_or_else(|_| fail(NO_CLANG))
             .unwrap_or_else(|error| fail(&format!("{NO_CLANG}\n({error})")));
         let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR")).join("bindings.rs");
-        bindings.write_to_file(out).expect("OUT_DIR can be written");
+        let bindings = bindings.to_string();
+        fs::write(out, &bindings).expect("OUT_DIR can be written");
+        bindings
+    }
+
+    /// Sets a flag for each version up to that of the headers.
+    fn set_version_flags(bindings: &str) {
+        let constant = |name: &str| -> Option<u32> {
+            let (_, rest) = bindings.split_once(name)?;
+            let (_, value) = rest.split_once(';')?.0.split_once('=')?;
+            value.trim().parse().ok()
+        };
+        let version = constant("WIRESHARK_VERSION_MAJOR").zip(constant("WIRESHARK_VERSION_MINOR"));
+        let version = version.expect("ws_version.h has the version");
+        for (major, minor) in CHANGED_IN {
+            println!("cargo:rustc-check-cfg=cfg(since_{major}_{minor})");
+            if version >= (major, minor) {
+                println!("cargo:rustc-cfg=since_{major}_{minor}");
+            }
+        }
     }
 
     /// The C files, sorted so that builds are reproducible.
@@ -132,7 +183,7 @@ or run ./install.sh. (kraftshark alone does not need it: add --no-default-featur
         sources
     }
 
-    fn compile_shim(include_paths: &[PathBuf]) {
+    fn compile_c(include_paths: &[PathBuf]) {
         cc::Build::new()
             .files(c_sources())
             .includes(include_paths)
@@ -143,7 +194,7 @@ or run ./install.sh. (kraftshark alone does not need it: add --no-default-featur
             // Warnings of newer compilers and headers must not break a user's build. The variable `CI` would not do,
             // because users' pipelines set it, too.
             .warnings_into_errors(env::var_os("KRAFT_WERROR").is_some())
-            .compile("kraft_shim");
+            .compile("kraft_c");
     }
 
     fn fail(message: &str) -> ! {

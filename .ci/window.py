@@ -496,6 +496,19 @@ class Window(unittest.TestCase):
         self.assertFalse(self.has_worker())
         self.quit("long.pcap")
 
+    def test_it_survives_each_button_and_being_closed_during_a_retap(self):
+        self.start_long_load()
+        self.until("the end of the load", self.loads)
+        for buttons in [], ["Next problem", "Show packets", "Refresh"], ["Previous problem", "Mask", "Copy"]:
+            self.open_diagnosis("long.pcap")
+            self.assertIn("Reading the capture", self.shown(), "the retap has ended before the keys")
+            self.click(*buttons)
+            self.press(TITLE, "Escape")
+            self.until("the window to close", lambda: not self.find(TITLE))
+        self.open_diagnosis("long.pcap")
+        self.copied("Two brokers have node.id 1: host-1:19092")
+        self.quit("long.pcap")
+
     def test_a_preference_is_changed_during_a_load(self):
         (self.home / ".config/wireshark/preferences").write_text("kraft.analyze: FALSE\n")
         self.start_long_load()

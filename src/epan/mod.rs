@@ -1,62 +1,44 @@
-//! The interface to Wireshark's dissection library, epan: registration, the functions that the C shim calls, and
-//! painting (showing a tape in Wireshark).
+//! The plugin: the interface to Wireshark's dissection library, epan.
 //!
-//! The C part is in the folder `c`. It starts in `register.c`, and `parts.h` says what the other files do.
-//! `docs/development/wireshark-versions.md` lists the places that depend on epan's internals.
-//!
-//! Errors never cross the boundary between the languages. Each function that C calls catches panics, with
-//! `with_plugin`, `with_session` or `catch_panic`. Each function that Rust calls catches epan's exceptions, unless it has none.
-//!
-//! A PDU is processed like this:
+//! Each folder only uses those below it:
 //!
 //! ```text
-//! epan ──► dissect_tcp ──► tcp_dissect_pdus ──► dissect_pdu ──► kraft_decode   no epan calls
-//!                                                        │       └──► kraft_paint ──► proto_tree.rs ──► guard.c ──► epan
-//!                                                        └── throws what was caught, or requests missing bytes
+//! register.rs   calls the others when Wireshark loads the plugin, and opens or closes a file
+//! transport     finds the Kafka connections: ports, heuristics, and the gates in front of TCP, TLS and DNS
+//! dissect       splits a segment into PDUs, and has each one decoded, counted and painted
+//! ui            the menu, the windows, the tables, the statistics, and the options of tshark
+//! paint         shows a decoded PDU as items, columns and expert items
+//! state         what lasts as long as the file: the analysis, and the queue in front of it
+//! fields        the registered fields, and which of them are needed
+//! program       the protocol, its preferences, and what the command line asks for
+//! wrappers      safe types for those of epan. Only this folder may be `unsafe`
+//! c             the calls into epan that may throw an exception
 //! ```
 //!
-//! # Pointers from C
-//!
-//! An entry point that takes a pointer is `unsafe`. What its Safety section requires must hold until it returns. Each
-//! pointer must be aligned, and C must not change the strings, bytes and structs of `ffi.h` that it has passed.
-//!
-//! - A pointer to a struct of `ffi.h` is *readable* if it is not null, the struct is initialized, and each pointer to
-//!   bytes in it, or in a struct that it contains, is null or valid for reads: `captured` for `captured_length` bytes,
-//!   and `addresses`, `source` and `destination` for `address_length` bytes each.
-//! - A pointer to a `kraft_pdu` is *paintable* if it is readable, and its other pointers are those of the dissection
-//!   in progress. `tvb` and `pinfo` must not be null, nor `frame_state` for `kraft_paint`. `tree`, `columns` and `json`
-//!   may be null.
+//! `docs/development/wireshark-versions.md` lists the places that depend on epan's internals.
 
-#![allow(unsafe_code)]
-
-mod aliases;
-mod command_line;
-mod connections;
-mod convert;
-mod demand;
-mod diagnosis;
+#[forbid(unsafe_code)]
 mod dissect;
-mod exports;
-mod frames;
-mod grid;
-mod late_fields;
-mod late_warnings;
-mod object_list;
-mod objects;
-mod option_arguments;
+#[forbid(unsafe_code)]
+mod fields;
+#[forbid(unsafe_code)]
 mod paint;
-mod panics;
-mod plugin;
-mod proto_tree;
-mod queue;
+#[forbid(unsafe_code)]
+mod program;
+#[forbid(unsafe_code)]
 mod register;
-mod registry;
-mod reordering;
-mod request_frames;
-mod rich_text;
-mod session;
-mod sys;
-mod tables;
-mod tap;
-mod window;
-mod worker;
+#[forbid(unsafe_code)]
+mod state;
+#[forbid(unsafe_code)]
+mod transport;
+#[forbid(unsafe_code)]
+mod ui;
+#[allow(unsafe_code)]
+mod wrappers;
+
+/// Wireshark calls this after loading the plugin.
+#[expect(unsafe_code, reason = "Wireshark finds the function by its name")]
+#[unsafe(no_mangle)]
+extern "C" fn plugin_register() {
+    wrappers::catch_panic(register::register_plugin);
+}

@@ -23,14 +23,16 @@ impl Measurement {
     const fn dissection(name: &'static str) -> Measurement {
         Measurement {
             name,
-            functions: &["dissect_tcp"],
+            functions: &[DISSECTOR],
             times: PDUS,
         }
     }
 }
 
+/// The function of `src/epan/c/entries.c` that gets the segments of TCP.
+const DISSECTOR: &str = "dissector_0";
 /// The functions that Wireshark calls.
-const ENTRY_POINTS: [&str; 3] = ["dissect_tcp", "kraft_register_protocol", "kraft_register_handoff"];
+const ENTRY_POINTS: [&str; 3] = [DISSECTOR, "kraft_register_protocol", "kraft_register_handoff"];
 /// The arguments of each run of tshark, with the measurements that are taken from it.
 const RUNS: [(&[&str], &[Measurement]); 3] = [
     // One line for each packet.
@@ -46,11 +48,10 @@ const RUNS: [(&[&str], &[Measurement]); 3] = [
         &[Measurement::dissection("filter")],
     ),
 ];
-/// Finding the connection of a message and the times in the header of its frame. Looking the connection up each time
-/// would cost twice as much.
+/// Finding the connection of a message. Looking it up in epan each time would cost several times as much.
 const CONNECTION: Measurement = Measurement {
     name: "connection",
-    functions: &["kraft_fill_connection"],
+    functions: &["connections::sender_of"],
     times: PDUS,
 };
 /// Registration, on each start of Wireshark. Most of it is epan's work for a thousand fields.

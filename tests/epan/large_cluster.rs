@@ -29,11 +29,10 @@ fn changes_of_all_partitions_are_read_to_their_end() {
         0,
         &[record(0, &feature_level("metadata.version", 25))],
     ));
-    let (report, tree) = report_and_tree(
-        1,
-        &FetchRequest::default(),
-        &fetch_response(METADATA_TOPIC, records.collect()),
-    );
+    let mut commit = fetch_response(METADATA_TOPIC, Vec::new());
+    commit.responses[0].partitions[0].high_watermark = i64::from(PARTITIONS) + 1;
+    let responses = [fetch_response(METADATA_TOPIC, records.collect()), commit];
+    let (report, tree) = report_and_tree(1, &FetchRequest::default(), &responses);
     assert!(
         report.contains("metadata.version was finalized at level 25"),
         "{report}"
@@ -61,14 +60,14 @@ fn metadata_of_all_partitions_are_read_to_their_end() {
     let (_, tree) = report_and_tree(
         3,
         &MetadataRequest::default(),
-        &MetadataResponse::default()
+        &[MetadataResponse::default()
             .with_brokers(vec![
                 MetadataResponseBroker::default()
                     .with_node_id(BrokerId(1))
                     .with_host("kafka-1".into())
                     .with_port(9092),
             ])
-            .with_topics(topics),
+            .with_topics(topics)],
     );
     assert!(
         tree.contains("Topic: topic-99"),
@@ -76,8 +75,8 @@ fn metadata_of_all_partitions_are_read_to_their_end() {
     );
 }
 
-/// Returns the report and the protocol tree of an exchange. Asserts that it has no findings above severity Chat.
-fn report_and_tree(key: u8, request: &impl Encodable, response: &impl Encodable) -> (String, String) {
+/// Returns the report and the protocol tree of an exchange for each response. Asserts that it has no findings above severity Chat.
+fn report_and_tree(key: u8, request: &impl Encodable, responses: &[impl Encodable]) -> (String, String) {
     let with_size_prefix = |head: &[u8], body: &dyn Fn(&mut Vec<u8>)| {
         let mut bytes = head.to_vec();
         body(&mut bytes);
@@ -87,14 +86,16 @@ fn report_and_tree(key: u8, request: &impl Encodable, response: &impl Encodable)
     let request = with_size_prefix(&head, &|out| {
         request.encode(out, VERSION).expect("the message should encode");
     });
-    let response = with_size_prefix(&[0, 0, 0, 1, 0], &|out| {
-        response.encode(out, VERSION).expect("the message should encode");
-    });
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(40_000, 9093);
-    writer.send(&mut connection, End::Client, &request);
-    for part in response.chunks(60_000) {
-        writer.send(&mut connection, End::Server, part);
+    for response in responses {
+        let response = with_size_prefix(&[0, 0, 0, 1, 0], &|out| {
+            response.encode(out, VERSION).expect("the message should encode");
+        });
+        writer.send(&mut connection, End::Client, &request);
+        for part in response.chunks(60_000) {
+            writer.send(&mut connection, End::Server, part);
+        }
     }
     let file = tshark().write(&format!("large-{key}.pcap"), &writer.finish());
     let (report, stderr) = tshark().output(&[

@@ -4,17 +4,22 @@ use kraft_testing::files::in_repository;
 
 use super::files::{rust_files, without_tests};
 
-/// The entry points that only return a constant or call C.
-const TRIVIAL: [&str; 2] = ["plugin_register", "plugin_describe"];
+/// The entry points that only return a constant or their argument.
+const TRIVIAL: [&str; 2] = ["plugin_describe", "same_file"];
 
 #[test]
 fn each_function_that_c_calls_catches_panics() {
     let mut count = 0;
     for file in rust_files(&in_repository("src/epan")) {
-        for rest in without_tests(&file).split("extern \"C\" fn ").skip(1) {
-            let (function, _) = rest.split_once("\n}\n").expect("a function ends");
-            let (name, _) = function.split_once('(').expect("a function has parameters");
-            let is_guarded = ["with_plugin(", "with_session(", "catch_panic("]
+        let code = without_tests(&file);
+        for (at, keywords) in code.match_indices("extern \"C\" fn ") {
+            let line = code[..at].rsplit('\n').next().unwrap_or_default();
+            let indentation = &line[..line.len() - line.trim_start().len()];
+            let (function, _) = code[at + keywords.len()..]
+                .split_once(&format!("\n{indentation}}}\n"))
+                .expect("a function ends");
+            let (name, _) = function.split_once(['(', '<']).expect("a function has parameters");
+            let is_guarded = ["enter(", "store_and_run(", "catch_panic("]
                 .iter()
                 .any(|guard| function.contains(guard));
             assert!(is_guarded || TRIVIAL.contains(&name), "{name} in {}", file.display());
@@ -33,10 +38,10 @@ fn each_function_that_gets_a_pointer_from_c_is_unsafe_and_has_a_safety_section()
             let Some((head, rest)) = paragraph.split_once("extern \"C\" fn ") else {
                 continue;
             };
-            let (signature, _) = rest.split_once(')').expect("a function has parameters");
+            let (signature, _) = rest.split_once('{').expect("a function has a body");
             if signature.contains('*') {
-                assert!(head.ends_with("unsafe "), "{signature}) is not unsafe");
-                assert!(head.contains("/// # Safety\n"), "{signature}) has no Safety section");
+                assert!(head.ends_with("unsafe "), "{signature} is not unsafe");
+                assert!(head.contains("/// # Safety\n"), "{signature} has no Safety section");
                 count += 1;
             }
         }

@@ -9,6 +9,19 @@ use kraft_testing::files::in_repository;
 use super::files::without_tests;
 use super::imports::{Import, ModulePath, imports_of_crate, imports_of_files};
 
+/// The layers of `src/epan`, from the lowest.
+const PLUGIN_LAYERS: [&str; 9] = [
+    "wrappers",
+    "program",
+    "fields",
+    "state",
+    "paint",
+    "ui",
+    "dissect",
+    "transport",
+    "register",
+];
+
 /// The crates with several layers, and those layers from the lowest. All other modules of a crate are at the place of `*`.
 const LAYERS: [(&str, &[&str]); 5] = [
     ("kraft-protocol", &["util", "bytes", "views", "schema", "decode", "*"]),
@@ -31,26 +44,35 @@ const LAYERS: [(&str, &[&str]); 5] = [
 
 #[test]
 fn a_layer_imports_only_lower_layers() {
-    let mut wrong_imports = Vec::new();
     for (name, layers) in LAYERS {
-        let position = |module: &str| layers.iter().position(|layer| *layer == module);
-        let level = |path: &ModulePath| {
-            let own_position = path.first().and_then(|module| position(module));
-            own_position.or(position("*")).unwrap_or(layers.len())
-        };
         let imports = imports_of_crate(&in_repository("crates").join(name).join("src"));
-        for layer in layers.iter().filter(|layer| **layer != "*") {
-            let is_in_layer = |path: &ModulePath| path.first().is_some_and(|module| module == layer);
-            let is_found = |import: &Import| is_in_layer(&import.user) || is_in_layer(&import.provider);
-            assert!(imports.iter().any(is_found), "{name} has no layer {layer}");
-        }
-        for import in imports {
-            if level(&import.provider) > level(&import.user) {
-                wrong_imports.push(format!("{name}: {}", describe(&import)));
-            }
-        }
+        assert_imports_go_down(name, &imports, layers, 0);
     }
-    assert!(wrong_imports.is_empty(), "{}", wrong_imports.join("\n"));
+}
+
+#[test]
+fn a_layer_of_the_plugin_imports_only_lower_layers() {
+    let is_in_plugin = |path: &ModulePath| path.first().is_some_and(|module| module == "epan");
+    let mut imports = imports_of_crate(&in_repository("src"));
+    imports.retain(|import| is_in_plugin(&import.user) && is_in_plugin(&import.provider));
+    assert_imports_go_down("src/epan", &imports, &PLUGIN_LAYERS, 1);
+}
+
+/// The layer of a module is the part of its path at `depth`.
+fn assert_imports_go_down(name: &str, imports: &[Import], layers: &[&str], depth: usize) {
+    for layer in layers.iter().filter(|layer| **layer != "*") {
+        let is_in_layer = |path: &ModulePath| path.get(depth).is_some_and(|module| module == layer);
+        let is_found = |import: &Import| is_in_layer(&import.user) || is_in_layer(&import.provider);
+        assert!(imports.iter().any(is_found), "{name} has no layer {layer}");
+    }
+    let position = |module: &str| layers.iter().position(|layer| *layer == module);
+    let level = |path: &ModulePath| {
+        let own_position = path.get(depth).and_then(|module| position(module));
+        own_position.or(position("*")).unwrap_or(layers.len())
+    };
+    let goes_up = |import: &&Import| level(&import.provider) > level(&import.user);
+    let wrong_imports: Vec<String> = imports.iter().filter(goes_up).map(describe).collect();
+    assert!(wrong_imports.is_empty(), "{name}:\n{}", wrong_imports.join("\n"));
 }
 
 #[test]

@@ -172,7 +172,7 @@ pub enum PduLength {
 /// The length of the PDU at the start of a segment.
 ///
 /// If the size prefix is implausible, the rest of the segment counts as one PDU, so that reassembly does not wait for
-/// more. The decoder then reports the invalid size. `pdu_length` in `shim.c` does the same for Wireshark.
+/// more. The decoder then reports the invalid size. The plugin does the same in `src/epan/dissect/pdu.rs`.
 pub fn pdu_length(segment: &Segment) -> PduLength {
     match segment.size_prefix_at(0) {
         Some(size) if size <= segment.max_size => PduLength::Known(size.saturating_add(SIZE_PREFIX_LENGTH)),

@@ -1,16 +1,16 @@
-//! Adds the hidden items of the [aliases](crate::epan::aliases) that are referenced.
+//! Adds the hidden items of the [aliases](crate::epan::fields::aliases) that are referenced.
 
 use kraft_analysis::{FieldSink, Visibility};
 use kraft_protocol::bytes::{ByteRange, TapeNodes};
 use kraft_protocol::schema::{FieldType, FilterId, FilterValue};
 
 use super::painter::Painter;
-use crate::epan::aliases::{Alias, AliasSource, referenced_aliases};
+use crate::epan::fields::aliases::{Alias, AliasSource, referenced_aliases};
 
 impl Painter<'_> {
     /// Adds all values of each alias that a filter, column or output option needs.
     pub(super) fn add_aliases(&mut self) {
-        let aliases = &referenced_aliases(self.packet);
+        let aliases = &referenced_aliases(self.packet.needs.builtin_fields);
         if aliases.is_empty() {
             return;
         }

@@ -35,7 +35,7 @@ fn has_records(node: &FieldNode) -> bool {
 
 /// Writes the summary of a message, and a line for each of its records below that of its partition. These are the labels
 /// of the tree, so they have no secrets and no control characters.
-pub(in crate::epan) fn write_transcript(pdu: &AnnotatedPdu, out: &mut String) {
+pub(crate) fn write_transcript(pdu: &AnnotatedPdu, out: &mut String) {
     pdu.write_line(out);
     out.push('\n');
     write_records(pdu.tape.nodes(pdu.pdu.captured), None, pdu, out);

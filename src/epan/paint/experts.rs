@@ -7,8 +7,7 @@ use kraft_protocol::bytes::{ByteRange, ExpertInfo, FieldNode, LocatedFault};
 use kraft_protocol::schema;
 
 use super::painter::{ITEMS_PER_FAULT, Painter, TreeLevel};
-use crate::epan::proto_tree::Item;
-use crate::epan::registry::RegisteredExpert;
+use crate::epan::wrappers::{Item, RegisteredExpert};
 
 impl<'p> Painter<'p> {
     /// Attaches the findings about a field to its new item, and remembers the item for faults that follow.
@@ -45,7 +44,7 @@ impl<'p> Painter<'p> {
         if let Some(expert) = self.needed_expert(&finding.rule.info) {
             item.add_expert(expert, |out| _ = self.pdu.analysis.write_expert_item(finding, out));
         }
-        if self.packet.needs_fields != 0 {
+        if self.packet.needs.fields {
             self.pdu
                 .analysis
                 .list_finding_fields(finding, &mut self.generated_items(item));
@@ -74,6 +73,6 @@ impl<'p> Painter<'p> {
     /// The expert item to add, if its text is needed.
     pub(super) fn needed_expert(&self, info: &ExpertInfo) -> Option<RegisteredExpert> {
         let expert = self.packet.registry.expert(info);
-        expert.filter(|expert| self.packet.needs_experts != 0 || expert.hf().is_referenced())
+        expert.filter(|expert| self.packet.needs.experts || expert.hf().is_referenced())
     }
 }

@@ -7,9 +7,10 @@ use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::{FilterId, FilterValue};
 use kraft_protocol::util::TimeDelta;
 
+use super::packet::Packet;
 use super::values::escape_label;
-use crate::epan::frames::FrameNumbers;
-use crate::epan::proto_tree::{Item, Packet};
+use crate::epan::state::frames::FrameNumbers;
+use crate::epan::wrappers::Item;
 
 /// Adds the fields that it receives below one item.
 pub(super) struct GeneratedItems<'p> {

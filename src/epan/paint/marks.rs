@@ -4,7 +4,6 @@
 //! A mark is about a frame, which may have no Kafka message or several. So it stands beside the protocols in the tree,
 //! and does not make the filter `kraft` match.
 
-use std::ffi::c_int;
 use std::fmt::Write;
 
 use kraft_analysis::Analysis;
@@ -14,17 +13,18 @@ use kraft_protocol::util::text::truncate_utf8;
 use kraft_report::{Mark, MarkKind, MarkedFrame, Marks, sanitize};
 
 use super::generated::GeneratedItems;
+use super::packet::Packet;
 use super::pdu::PROTOCOL_LABEL;
-use crate::epan::frames::FrameNumbers;
-use crate::epan::proto_tree::{MAX_LABEL_LEN, Packet};
-use crate::epan::registry::Registry;
+use crate::epan::fields::Registry;
+use crate::epan::state::frames::FrameNumbers;
+use crate::epan::wrappers::{MAX_LABEL_LEN, SeverityLevel};
 
 /// The number of marks that the Info column names. Further ones are counted.
 const MAX_MARKS_IN_INFO: usize = 2;
 
 /// Shows the findings of a frame about its connection. Each gets a protocol item with an expert item, and a short text
 /// in the Info column.
-pub(in crate::epan) fn paint_connection(packet: &Packet, analysis: &Analysis, frames: &FrameNumbers) {
+pub(crate) fn paint_connection(packet: &Packet, analysis: &Analysis, frames: &FrameNumbers) {
     for finding in analysis.engine().log.items_in(packet.frame) {
         let Some(expert) = packet.registry.expert(&finding.rule.info) else {
             continue;
@@ -33,17 +33,17 @@ pub(in crate::epan) fn paint_connection(packet: &Packet, analysis: &Analysis, fr
         let item = packet.add_protocol(0, Some(&[PROTOCOL_LABEL, summary].concat()));
         item.add_expert(expert, |out| _ = analysis.write_expert_item(finding, out));
         analysis.list_finding_fields(finding, &mut GeneratedItems::below(item, packet, frames));
-        packet.append_info(|out| out.extend([" [", summary, "]"]));
+        packet.painting.append_info(|out| out.extend([" [", summary, "]"]));
     }
 }
 
 /// Adds a field and an expert item for each mark of a frame, and names the marks at the start of Info.
-pub(in crate::epan) fn paint_marks(packet: &Packet, analysis: &Analysis, marks: &Marks) {
+pub(crate) fn paint_marks(packet: &Packet, analysis: &Analysis, marks: &Marks) {
     let marks: Vec<(&Mark, &MarkedFrame)> = marks.in_frame(packet.frame).collect();
     if marks.is_empty() {
         return;
     }
-    packet.prepend_info(&label(info_prefix(&marks)));
+    packet.painting.prepend_info(&label(info_prefix(&marks)));
     for (mark, frame) in marks {
         paint_mark(packet, analysis, mark, &frame.reason);
     }
@@ -82,7 +82,7 @@ fn paint_mark(packet: &Packet, analysis: &Analysis, mark: &Mark, reason: &str) {
     let title = label(format!("{}: {}", mark.name(), sanitize(reason)));
 
     let number = FilterValue::Int(mark.number.into());
-    let item = packet.root().add(filter, ByteRange::WHOLE_PDU, number);
+    let item = packet.painting.root().add(filter, ByteRange::WHOLE_PDU, number);
     item.set_label(|out| out.push_str(&title));
     let subtree = item.generated().subtree(filter);
     for line in lines {
@@ -99,7 +99,7 @@ fn paint_mark(packet: &Packet, analysis: &Analysis, mark: &Mark, reason: &str) {
 }
 
 /// The severity of the expert item that the first pass has given to a frame for a rule; `None` if it has none.
-fn severity_of_rule(rule: &str, frame: u32, analysis: &Analysis, registry: &Registry) -> Option<c_int> {
+fn severity_of_rule(rule: &str, frame: u32, analysis: &Analysis, registry: &Registry) -> Option<SeverityLevel> {
     let log = &analysis.engine().log;
     let in_pdus = analysis
         .state()

@@ -4,8 +4,6 @@
 //! rest of the capture adds comes from an [`AnnotatedPdu`](kraft_analysis::AnnotatedPdu). Only `marks.rs`, which is about
 //! whole frames, reads the analysis.
 
-#![forbid(unsafe_code)]
-
 mod aliases;
 mod content;
 mod datum;
@@ -13,6 +11,7 @@ mod datum_budget;
 mod experts;
 mod generated;
 mod marks;
+mod packet;
 mod painter;
 mod payloads;
 mod pdu;
@@ -21,6 +20,6 @@ mod tree;
 mod values;
 
 pub(super) use self::content::write_transcript;
-pub(super) use self::datum::warn_of_schemas;
 pub(super) use self::marks::{paint_connection, paint_marks};
+pub(super) use self::packet::{Needs, Packet};
 pub(super) use self::pdu::{paint, paint_failure};

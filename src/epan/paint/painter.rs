@@ -1,7 +1,7 @@
 //! The state while one PDU is painted. The other files of this folder add methods for each kind of item.
 
 use kraft_analysis::AnnotatedPdu;
-use kraft_datum::{DatumDecoder, DatumProblem};
+use kraft_datum::DatumDecoder;
 use kraft_diagnosis::ExpertItem;
 use kraft_protocol::bytes::{ByteRange, FieldId, FoundValue};
 use kraft_protocol::util::limits;
@@ -10,10 +10,11 @@ use smallvec::SmallVec;
 
 use super::datum_budget::DatumBudget;
 use super::generated::GeneratedItems;
-use crate::epan::demand::is_tshark_without_printed_fields;
-use crate::epan::frames::FrameNumbers;
-use crate::epan::proto_tree::{Item, Packet};
-use crate::epan::registry::RegisteredExpert;
+use super::packet::Packet;
+use crate::epan::program::demand::is_tshark_without_printed_fields;
+use crate::epan::state::frames::FrameNumbers;
+use crate::epan::state::plugin::SchemaWarnings;
+use crate::epan::wrappers::{Item, RegisteredExpert};
 
 /// The number of items from which on nothing more is added for a PDU.
 ///
@@ -29,7 +30,7 @@ pub(super) fn max_items(packet: &Packet) -> u32 {
     }
     let length = packet.captured_length;
     let of_large_message = limits::TREE_ITEMS.max(length / BYTES_PER_FURTHER_ITEM);
-    if packet.needs_payloads != 0 || !is_tshark_without_printed_fields() {
+    if packet.needs.payloads || !is_tshark_without_printed_fields() {
         return of_large_message;
     }
     length.saturating_mul(ITEMS_PER_BYTE).clamp(MIN_ITEMS, of_large_message)
@@ -37,7 +38,7 @@ pub(super) fn max_items(packet: &Packet) -> u32 {
 
 /// The limits for the decoded keys and values of a PDU, if only a filter in tshark reads them.
 pub(super) fn datum_budget(packet: &Packet) -> Option<DatumBudget> {
-    let is_only_filtered = packet.needs_payloads != 0 && !packet.is_visible() && is_tshark_without_printed_fields();
+    let is_only_filtered = packet.needs.payloads && !packet.is_visible() && is_tshark_without_printed_fields();
     is_only_filtered.then(|| DatumBudget::of_message(packet.captured_length as usize))
 }
 
@@ -79,7 +80,7 @@ pub(super) struct Painter<'p> {
     // The parts of the `PaintState`.
     /// `None` while a decoded key or value borrows it.
     pub(super) decoder: Option<&'p mut DatumDecoder>,
-    pub(super) schema_warnings: &'p mut Vec<DatumProblem>,
+    pub(super) schema_warnings: &'p mut SchemaWarnings,
     pub(super) json_items: &'p mut u32,
     pub(super) text: &'p mut String,
 

@@ -12,10 +12,11 @@ use kraft_protocol::summary::records::{JsonStart, printable_prefix};
 use kraft_protocol::util::{text, truncate_name};
 
 use super::datum::DECOMPRESSED;
+use super::packet::Packet;
 use super::painter::{Painter, TreeLevel};
-use crate::epan::demand::wants_json;
-use crate::epan::proto_tree::{Item, Packet, Subdissector};
-use crate::epan::registry::HeaderField;
+use crate::epan::program::demand::wants_json;
+use crate::epan::program::topics::subdissector;
+use crate::epan::wrappers::{Dissector, HeaderField, Item};
 
 /// Wireshark's JSON dissector gives up at 100 levels of its parser, and needs up to seven for each object.
 const MAX_JSON_DEPTH: usize = 12;
@@ -130,7 +131,7 @@ impl<'p> Painter<'p> {
         }
         if let Some(dissector) = self.selected_subdissector(role, level) {
             queue_subdissector(dissector, node, level.parent);
-        } else if let (PayloadRole::Value, Some(json)) = (role, packet.json()) {
+        } else if let (PayloadRole::Value, Some(json)) = (role, packet.needs.json) {
             self.queue_json(json, plain, at, level.parent);
         }
         if payload.is_some() {
@@ -158,7 +159,7 @@ impl<'p> Painter<'p> {
                 && find_schema(bytes, &headers).is_some_and(|framed| framed.is_compressed)
         };
         let is_needed = role != PayloadRole::Header
-            && (self.packet.needs_payloads != 0 || needs_schema_ids(self.packet) || needs_text());
+            && (self.packet.needs.payloads || needs_schema_ids(self.packet) || needs_text());
         if !is_needed || self.read_topic_name(level, schema_registry::is_internal_topic) == Some(true) {
             return None;
         }
@@ -235,16 +236,22 @@ impl<'p> Painter<'p> {
     }
 
     /// The dissector that Decode As or a script has selected for this part of the surrounding topic's records, if any.
-    fn selected_subdissector(&self, role: PayloadRole, level: &TreeLevel) -> Option<Subdissector> {
-        if self.packet.has_subdissectors == 0 || role == PayloadRole::Header {
+    fn selected_subdissector(&self, role: PayloadRole, level: &TreeLevel) -> Option<Dissector> {
+        if !self.packet.needs.subdissectors || role == PayloadRole::Header {
             return None;
         }
-        self.read_topic_name(level, |topic| self.packet.subdissector(topic, role == PayloadRole::Key))?
+        self.read_topic_name(level, |topic| {
+            subdissector(
+                self.packet.painting.packet,
+                &String::from_utf8_lossy(topic),
+                role == PayloadRole::Key,
+            )
+        })?
     }
 
     /// Queues a value for the JSON dissector, if it is JSON and the tree has room for its items. `at` is the offset of
     /// `bytes`, or `None` if they were decompressed.
-    fn queue_json(&mut self, json: Subdissector, bytes: &[u8], at: Option<u32>, parent: Item) {
+    fn queue_json(&mut self, json: Dissector, bytes: &[u8], at: Option<u32>, parent: Item) {
         let Some(shape) = JsonShape::of(bytes) else {
             return;
         };
@@ -303,7 +310,7 @@ fn set_text_label(item: Item, node: &FieldNode) {
     });
 }
 
-fn queue_subdissector(dissector: Subdissector, node: &FieldNode, parent: Item) {
+fn queue_subdissector(dissector: Dissector, node: &FieldNode, parent: Item) {
     let bytes = node.payload();
     let data = match dissector.name().to_bytes() {
         b"json" => schema_registry::json_payload(bytes),

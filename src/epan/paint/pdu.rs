@@ -6,27 +6,28 @@ use kraft_analysis::AnnotatedPdu;
 use kraft_protocol::bytes::ByteRange;
 use smallvec::SmallVec;
 
+use super::packet::Packet;
 use super::painter::{Painter, datum_budget, max_items};
 use super::secrets::mask_pdu;
-use crate::epan::demand::warn_in_tshark;
-use crate::epan::frames::FrameNumbers;
-use crate::epan::plugin::PaintState;
-use crate::epan::proto_tree::{Item, Packet};
-use crate::epan::registry::{INTERNAL_ERROR, keep_worst};
+use crate::epan::fields::{INTERNAL_ERROR, keep_worst};
+use crate::epan::state::frames::FrameNumbers;
+use crate::epan::state::plugin::PaintState;
+use crate::epan::wrappers::Item;
+use crate::epan::wrappers::program::warn_in_tshark;
 
 /// The start of the label of a protocol item.
 pub(super) const PROTOCOL_LABEL: &str = "Apache Kafka (KRaft), ";
 
 /// Shows a PDU: columns, tree and expert items.
-pub(in crate::epan) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &FrameNumbers, state: &mut PaintState) {
+pub(crate) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &FrameNumbers, state: &mut PaintState) {
     let label = &mut state.text;
     label.clear();
     label.push_str(PROTOCOL_LABEL);
-    if packet.needs_label != 0 || !packet.columns.is_null() {
+    if packet.needs.label || packet.needs.columns {
         pdu.write_line(label);
     }
     let root = paint_summary(packet, label);
-    if !packet.needs_items() {
+    if !packet.needs.has_items() {
         return;
     }
 
@@ -52,7 +53,7 @@ pub(in crate::epan) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &Frame
         max_items: max_items(packet),
         has_omitted_items: false,
     };
-    if packet.needs_fields != 0 {
+    if packet.needs.fields {
         add_fields(&mut painter);
     } else {
         for fault in pdu.tape.faults() {
@@ -60,7 +61,7 @@ pub(in crate::epan) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &Frame
         }
     }
     painter.add_remaining_findings();
-    if packet.needs_experts == 0 {
+    if !packet.needs.experts {
         add_highest_severity(&painter);
     }
 }
@@ -70,8 +71,8 @@ pub(in crate::epan) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &Frame
 fn add_highest_severity(painter: &Painter) {
     let mut worst = painter.worst_own_expert;
     keep_worst(painter.pdu.expert_infos(), &mut worst);
-    if let Some(expert) = worst.filter(|expert| expert.severity() > painter.packet.severity) {
-        painter.packet.add_severity(expert);
+    if let Some(expert) = worst.filter(|expert| expert.severity() > painter.packet.needs.severity) {
+        painter.packet.painting.add_severity(expert);
     }
 }
 
@@ -119,7 +120,7 @@ fn warn_of_skipped_repeats(frame: u32) {
 }
 
 /// Shows a PDU on which the plugin has failed: as a Kafka message, so that filters find it, with an expert item.
-pub(in crate::epan) fn paint_failure(packet: &Packet) {
+pub(crate) fn paint_failure(packet: &Packet) {
     let Some(expert) = packet.registry.expert(&INTERNAL_ERROR) else {
         return;
     };
@@ -133,13 +134,13 @@ pub(in crate::epan) fn paint_failure(packet: &Packet) {
 /// Sets the columns and adds the protocol item, as far as they are needed. Returns the parent of the PDU's fields.
 /// `label` starts with [`PROTOCOL_LABEL`].
 #[inline]
-fn paint_summary<'p>(packet: &'p Packet, label: &str) -> Item<'p> {
+fn paint_summary<'p>(packet: &Packet<'p>, label: &str) -> Item<'p> {
     packet.set_columns(&label[PROTOCOL_LABEL.len()..]);
     // The protocol item is expensive. Without it, needed fields are added to the packet's tree.
-    if packet.needs_protocol_item == 0 {
-        return packet.root();
+    if !packet.needs.protocol_item {
+        return packet.painting.root();
     }
-    let needs_value = packet.needs_label != 0 && !packet.is_visible();
+    let needs_value = packet.needs.label && !packet.is_visible();
     let item = packet.add_protocol(packet.captured_length, needs_value.then_some(label));
     if packet.is_visible() {
         item.set_label(|out| out.push_str(label));

@@ -8,8 +8,9 @@ use std::borrow::Cow;
 use kraft_protocol::bytes::{ByteRange, FieldValue, TapeNode, TapeNodes, contains_hidden};
 use kraft_protocol::redact::FILLER;
 
-use crate::epan::demand::prints_bytes_of_items;
-use crate::epan::proto_tree::{Item, Packet};
+use super::packet::Packet;
+use crate::epan::program::demand::prints_bytes_of_items;
+use crate::epan::wrappers::Item;
 
 /// Returns the item of a PDU, whose bytes and those of its future children have no secrets.
 pub(super) fn mask_pdu<'p>(packet: &Packet, item: Item<'p>, nodes: TapeNodes) -> Item<'p> {

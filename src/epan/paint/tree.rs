@@ -15,8 +15,8 @@ use super::painter::{Painter, TreeLevel};
 use super::payloads::{PayloadRole, needs_schema_ids};
 use super::secrets::mask_buffer;
 use super::values;
-use crate::epan::proto_tree::Item;
-use crate::epan::registry::keep_worst;
+use crate::epan::fields::keep_worst;
+use crate::epan::wrappers::Item;
 
 impl<'p> Painter<'p> {
     /// Adds the items for the fields and faults on the tape.
@@ -24,7 +24,7 @@ impl<'p> Painter<'p> {
         let packet = self.packet;
         let tape = self.pdu.tape;
         self.needs_topics =
-            packet.needs(FilterId::TOPIC_PARTITION) || packet.needs_payloads != 0 || needs_schema_ids(packet);
+            packet.needs(FilterId::TOPIC_PARTITION) || packet.needs.payloads || needs_schema_ids(packet);
         // Nothing can be skipped if something is needed that can occur anywhere, such as a fault or `kraft.null`.
         self.needs_all_nodes =
             self.needs_topics || tape.faults().next().is_some() || packet.registry.is_ubiquitous_field_referenced();
@@ -49,7 +49,7 @@ impl<'p> Painter<'p> {
                 return;
             }
             if self.item_count >= limits::TREE_DETAILS && !self.packet.is_visible() {
-                self.packet.reset_item_count();
+                self.packet.painting.reset_item_count();
             }
             match child {
                 TapeNode::Field(node) if !self.needs_all_nodes && !self.may_be_referenced(&node) => {}

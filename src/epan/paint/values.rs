@@ -11,7 +11,7 @@ use kraft_protocol::schema::{ApiVersion, FieldSpec, FieldStyle, FieldType, Filte
 use kraft_protocol::summary;
 use kraft_protocol::util::text;
 
-use crate::epan::proto_tree::{Item, MAX_LABEL_LEN};
+use crate::epan::wrappers::{Item, MAX_LABEL_LEN};
 
 /// Adds the item of a field, with the part of its label that a column can show, too.
 pub(super) fn add_field<'p>(parent: Item<'p>, filter: FilterId, node: &FieldNode, value: FilterValue) -> Item<'p> {

@@ -2,7 +2,7 @@
 //! captured, and its data.
 //!
 //! This module does the same as Wireshark between TCP and a PDU (`tcp_dissect_pdus`, and `kraft_dissect_segment` in
-//! `src/epan/c/shim.c`): it reassembles PDUs that span several segments.
+//! `src/epan/dissect/segment.rs`): it reassembles PDUs that span several segments.
 
 use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
 use kraft_net::{BySide, Segment, SenderRole, SeqRange, Side, is_kafka_connection};

@@ -1,5 +1,5 @@
 //! Splits the ordered bytes of a connection into PDUs or TLS records, and passes them to the analysis. In Wireshark,
-//! `ports.c`, `tls.c` and `tcp_dissect_pdus` do this.
+//! `src/epan/transport` and `tcp_dissect_pdus` do this.
 
 use kraft_analysis::{IncomingSegment, Pass, Pdu, SegmentProtocol, TlsSegment};
 use kraft_net::tls::{record_length, record_or_junk_length};

@@ -1,0 +1,207 @@
+//! Splits a segment of a Kafka connection into its PDUs.
+
+use kraft_analysis::Pass;
+use kraft_net::Segment;
+use kraft_protocol::util::FrameRef;
+
+use super::bytes::{is_one_pdu, segment_of};
+use super::connections::{Sender, connection_of_payload, sender_of};
+use super::needs::{needs_of, skip_unused_analysis};
+use super::pdu::{SegmentReader, enter_frame, is_at_start_of_file};
+use super::{queue, warnings};
+use crate::epan::paint::Needs;
+use crate::epan::program::preferences::preferences;
+use crate::epan::program::protocol::SHORT_NAME;
+use crate::epan::state::plugin::Plugin;
+use crate::epan::state::session::{frame_ref_of, with_plugin};
+use crate::epan::wrappers::{Buffer, Call, Caller, CallingLayer, Exception, Global};
+
+/// Whether TCP is dissecting a delivery of bytes that were out of order, and not the payload of a segment.
+pub(crate) static IS_DELIVERING: Global<bool> = Global::new();
+
+/// How a segment is split into PDUs.
+#[derive(Clone, Copy, Default)]
+struct Split {
+    /// The number of bytes before the first PDU that starts in the segment.
+    stray: u32,
+    /// Whether the last PDU continues in segments that the snap length cuts.
+    will_be_cut: bool,
+    /// Whether the size of the last PDU is a guess, which the next segment may refute.
+    is_candidate: bool,
+}
+
+/// Dissects the PDUs in `bytes`, and asks TCP or TLS for the rest of the last one.
+pub(crate) async fn dissect_messages<'p>(
+    call: &mut Call<'p>,
+    bytes: Buffer<'p>,
+    caller: &Caller,
+) -> Result<(), Exception> {
+    let Some(reader) = &begin_segment(call) else {
+        return Ok(());
+    };
+    let split = with_plugin(&call.turn, |plugin| {
+        split_segment(reader, &segment_of(bytes, caller.tcp.as_ref()), caller, plugin)
+    });
+    let Some(split) = split.unwrap_or(Some(Split::default())) else {
+        call.packet.set_reassembly_start(0);
+        call.packet.request_next_segment();
+        return Ok(());
+    };
+    if split.stray > 0 {
+        dissect_stray_bytes(call, bytes, split.stray, reader).await?;
+    }
+    if split.stray == bytes.length() {
+        return Ok(());
+    }
+
+    if split.stray == 0 && call.tree.is_none() && is_one_pdu(bytes) {
+        // This spares most of the cost of TCP's loop: no byte is missing, and no record goes to a subdissector.
+        let Err(exception) = reader.decode_and_paint(call, bytes) else {
+            return Ok(());
+        };
+        return call.try_show(exception, bytes, None).await;
+    }
+    // Wireshark exports the bytes of each call of a dissector, so a long message is in such a file twice: its first segment, and
+    // later all of it. TCP's loop skips an incomplete PDU if it may reassemble. One that the snap length has cut is never repeated.
+    let is_exported = caller.layer == CallingLayer::Export;
+    if is_exported {
+        call.packet.allow_reassembly(bytes.is_whole().into());
+    }
+    dissect_pdus(call, bytes, split, reader).await?;
+    if is_exported && call.packet.reassembly_start().is_some() {
+        call.packet
+            .add_remark(SHORT_NAME, c"[First segment of a longer message]");
+    }
+    Ok(())
+}
+
+/// Returns `None` if an ICMP error quotes the segment, because its message would repeat the original.
+#[inline]
+fn begin_segment<'p>(call: &mut Call<'p>) -> Option<SegmentReader<'p>> {
+    let packet = call.packet;
+    let frame = frame_ref_of(&call.turn, packet);
+    let is_delivery = call.tree.is_some() && *IS_DELIVERING.get(&call.turn);
+    let needs = needs_of(call, is_delivery);
+    if is_at_start_of_file(&call.turn) {
+        on_first_segment(call, &needs);
+    }
+    if needs.builtin_fields {
+        warnings::of_builtin_fields(&mut call.turn, frame.frame);
+    }
+
+    let turn = &call.turn;
+    let Sender { mut connection, side } = sender_of(turn, packet);
+    if packet.is_first_pass() {
+        connection = connection_of_payload(turn, connection);
+    }
+    if packet.is_quoted() {
+        return None;
+    }
+    let [source_port, destination_port] = packet.ports();
+    let has_direction = source_port != destination_port || packet.addresses()[0] != packet.addresses()[1];
+    Some(SegmentReader {
+        needs,
+        frame,
+        connection,
+        sender: has_direction.then_some(side),
+        // With heuristics, that is no port of this packet.
+        server: match packet.matched_number() {
+            port if port == destination_port => Some(side.other()),
+            port => (port == source_port).then_some(side),
+        },
+        progress: enter_frame(turn, packet, frame.frame),
+        max_size: preferences().max_message_size.get(),
+        is_stray: false,
+    })
+}
+
+#[cold]
+fn on_first_segment(call: &Call, needs: &Needs) {
+    skip_unused_analysis(&call.turn, needs, call.packet.has_columns());
+    warnings::of_builtin_details();
+    queue::start(&call.turn);
+}
+
+/// Later passes use what the first one has recorded. Returns `None` if nothing is to be shown before the next segment is added.
+#[inline]
+fn split_segment(reader: &SegmentReader, segment: &Segment, caller: &Caller, plugin: &mut Plugin) -> Option<Split> {
+    let SegmentReader {
+        connection,
+        frame: FrameRef { frame, .. },
+        ..
+    } = *reader;
+    let pass = reader.next_pass();
+    let sender = reader.sender_of(segment.captured, pass, plugin);
+    if pass == Pass::First && caller.is_decrypted {
+        plugin.analysis.on_decrypted(connection, sender, segment.length);
+    }
+    let stray = match pass {
+        Pass::First => plugin.record_segment(connection, sender, frame, segment)?,
+        Pass::Again(Some(id)) => plugin
+            .analysis
+            .state()
+            .capture
+            .pdus
+            .stray_bytes(id, frame, segment.length),
+        Pass::Again(None) => 0,
+    };
+    let snap = &plugin.analysis.state().capture.snap;
+    Some(Split {
+        stray,
+        will_be_cut: segment
+            .slice_from(stray)
+            .is_some_and(|rest| snap.will_truncate(&rest, frame)),
+        is_candidate: pass == Pass::First && plugin.analysis.has_candidate(connection, sender),
+    })
+}
+
+/// Shows the first bytes of a segment as part of no message.
+async fn dissect_stray_bytes<'p>(
+    call: &mut Call<'p>,
+    bytes: Buffer<'p>,
+    length: u32,
+    reader: &SegmentReader<'p>,
+) -> Result<(), Exception> {
+    let stray = if length < bytes.length() {
+        bytes.start(length)?
+    } else {
+        bytes
+    };
+    // epan removes a protocol from `frame.protocols` if it adds no item. For messages, TCP adds one.
+    let needs = Needs {
+        protocol_item: call.tree.is_some(),
+        ..reader.needs
+    };
+    SegmentReader {
+        needs,
+        is_stray: true,
+        ..*reader
+    }
+    .dissect(call, stray)
+    .await
+}
+
+/// TCP never completes a PDU of which a segment is cut, so such a PDU is shown at once. Without reassembly, the segment is marked
+/// as a fragment. epan then does not report missing bytes as malformed.
+async fn dissect_pdus<'p>(
+    call: &mut Call<'p>,
+    mut bytes: Buffer<'p>,
+    split: Split,
+    reader: &SegmentReader<'p>,
+) -> Result<(), Exception> {
+    let reassembles = preferences().reassembles.get() && !split.will_be_cut;
+    if split.stray > 0 || !reassembles {
+        bytes = bytes.rest(split.stray)?;
+    }
+    if !reassembles {
+        bytes.mark_as_fragment();
+    }
+    call.dissect_pdus(bytes, reassembles, reader).await;
+    if let Some(start) = call.packet.reassembly_start() {
+        call.packet.set_reassembly_start(start + split.stray);
+        if split.is_candidate {
+            call.packet.request_next_segment();
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,154 @@
+//! Handles to the fields, subtrees and expert items that the plugin has registered, and which of them are needed.
+
+use std::ops::Range;
+
+use foldhash::HashMap;
+use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, FieldId, Severity};
+use kraft_protocol::schema::{self, FieldSpec, FilterId, field_index, generated};
+
+use crate::epan::wrappers::{ExpertRow, FieldSet, HeaderField, Registered, RegisteredExpert, Subtree};
+
+/// The expert item for a panic in this plugin.
+pub(crate) static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
+    "internal_error",
+    Severity::Error,
+    ExpertGroup::Undecoded,
+    "A bug in this dissector: please report it with the capture",
+);
+
+/// Everything that the plugin has registered.
+pub(crate) struct Registry {
+    /// The fields of the schema, in the order of [`schema::FILTERS`].
+    pub(super) filters: Vec<HeaderField>,
+    /// The subtrees of those fields, in the same order, then that of the protocol, and then the expanded ones.
+    pub(super) subtrees: Vec<Subtree>,
+    /// The fields that need the decoded records of all topics, including the expert items of faults.
+    pub(super) record_fields: FieldSet,
+    /// The fields that need all records of the metadata log. Many are in messages, too, such as the name of a topic.
+    pub(super) metadata_fields: FieldSet,
+    /// An entry for each field in [`schema::FIELDS`]. Fields that can contain another message always count as
+    /// referenced.
+    pub(super) schema_fields: FieldSet,
+    /// The fields that can occur anywhere, such as `kraft.null`.
+    pub(super) ubiquitous_fields: FieldSet,
+    /// The expert items by their names.
+    pub(super) experts: HashMap<&'static str, RegisteredExpert>,
+    /// The rows of the first problems, and of the first warnings.
+    pub(crate) mark_rows: [Vec<ExpertRow>; 2],
+    /// The fields that result from decoding Avro or Protobuf, including their notes.
+    pub(super) datum_fields: FieldSet,
+}
+
+impl Registry {
+    /// The registered field of a filter.
+    #[inline]
+    pub(crate) fn hf(&self, filter: FilterId) -> HeaderField {
+        self.filters[filter.index()]
+    }
+
+    /// The subtree (`ett`) below the items of a filter, or else below the protocol.
+    #[inline]
+    pub(crate) fn subtree(&self, filter: Option<FilterId>) -> Subtree {
+        self.subtrees[filter.map_or(schema::FILTERS.len(), FilterId::index)]
+    }
+
+    /// A second subtree for each filter, which starts expanded. Wireshark remembers the state of each subtree, not of each item.
+    pub(crate) fn expanded_subtrees(&self) -> &[Subtree] {
+        &self.subtrees[schema::FILTERS.len() + 1..]
+    }
+
+    /// Expands the subtrees that lead to the content of a message. Call this after registration.
+    pub(crate) fn expand_content(&self) {
+        for subtree in self.expanded_subtrees() {
+            subtree.expand();
+        }
+    }
+
+    /// Whether a filter, column or output option names this field.
+    #[inline]
+    pub(crate) fn is_referenced(&self, filter: FilterId) -> bool {
+        self.hf(filter).is_referenced()
+    }
+
+    /// Whether a filter, column or output option needs a field that results from decoding Avro or Protobuf.
+    pub(crate) fn is_datum_referenced(&self) -> bool {
+        self.datum_fields.is_any_referenced()
+    }
+
+    /// Whether a filter, column or output option needs this field, or a field that can occur inside it.
+    pub(crate) fn is_subtree_referenced(&self, id: FieldId, field: &FieldSpec) -> bool {
+        self.schema_fields.is_referenced_in(subtree_range(id, field))
+    }
+
+    /// Whether a filter, column or output option needs this field itself.
+    #[inline]
+    pub(crate) fn is_value_referenced(&self, id: FieldId) -> bool {
+        let index = field_index(id);
+        self.schema_fields.is_referenced_in(index..index + 1)
+    }
+
+    /// Whether a filter, column or output option needs a field that can occur anywhere, such as `kraft.null`.
+    pub(crate) fn is_ubiquitous_field_referenced(&self) -> bool {
+        self.ubiquitous_fields.is_any_referenced()
+    }
+
+    /// Whether a filter, column or output option needs a field that can occur in the records of any topic.
+    pub(crate) fn is_record_field_referenced(&self) -> bool {
+        self.record_fields.is_any_referenced()
+    }
+
+    /// Whether a filter, column or output option needs a field that can occur in the records of the metadata log.
+    pub(crate) fn is_metadata_field_referenced(&self) -> bool {
+        self.metadata_fields.is_any_referenced()
+    }
+
+    /// Whether a filter, column or output option needs a field that comes from the latency breakdown.
+    pub(crate) fn is_latency_referenced(&self) -> bool {
+        self.is_referenced(generated::QUEUE_TIME) || self.is_referenced(generated::SERVICE_TIME)
+    }
+
+    /// Whether a filter, column or output option needs an expert item, or a field that comes with a finding.
+    pub(crate) fn is_finding_referenced(&self) -> bool {
+        let fields = [
+            generated::EVIDENCE,
+            generated::REMEDY,
+            generated::OCCURRENCES,
+            generated::LAST_OCCURRENCE,
+            generated::RETRY_OF,
+            generated::PREVIOUS_REGISTRATION,
+        ];
+        let experts = self.experts.values().map(|expert| expert.hf());
+        experts
+            .chain(fields.map(|filter| self.hf(filter)))
+            .any(HeaderField::is_referenced)
+    }
+
+    /// The registered expert item of a rule or fault; `None` if it was not registered.
+    pub(crate) fn expert(&self, info: &ExpertInfo) -> Option<RegisteredExpert> {
+        self.experts.get(info.name).copied()
+    }
+}
+
+/// Replaces `worst` with the most severe of these expert items, if that is more severe.
+pub(crate) fn keep_worst(infos: impl IntoIterator<Item = &'static ExpertInfo>, worst: &mut Option<RegisteredExpert>) {
+    for info in infos {
+        let expert = registry().expert(info);
+        if expert.map(RegisteredExpert::severity) > worst.map(RegisteredExpert::severity) {
+            *worst = expert;
+        }
+    }
+}
+
+/// The indexes in [`schema::FIELDS`] of a field and of all fields that can occur inside it.
+fn subtree_range(id: FieldId, field: &FieldSpec) -> Range<usize> {
+    let first = field_index(id);
+    first..first + usize::from(field.span)
+}
+
+pub(super) static REGISTRY: Registered<Registry> = Registered::new();
+
+/// Everything that the plugin has registered.
+#[inline]
+pub(crate) fn registry() -> &'static Registry {
+    REGISTRY.get()
+}

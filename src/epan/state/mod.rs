@@ -1,0 +1,12 @@
+//! What lasts as long as the open file. Most of it has no pointer of epan, so that the worker can have it.
+
+pub(super) mod exports;
+pub(super) mod frames;
+pub(super) mod late_fields;
+mod object_list;
+pub(super) mod plugin;
+pub(super) mod reordering;
+mod request_frames;
+pub(super) mod session;
+pub(super) mod start;
+mod worker;

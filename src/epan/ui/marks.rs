@@ -1,0 +1,127 @@
+//! Decides when the evidence for the report's problems and warnings is marked: only after the first pass has ended, because any
+//! frame can change the verdict.
+//!
+//! epan announces that end for a file and for a live capture, but not for a redissection. So the marks are also computed at the
+//! first frame that is revisited while Wireshark is not reading. That is too late for the display filter, which runs during the
+//! redissection. A redissection that only serves to show the marks therefore keeps them.
+
+use kraft_protocol::schema::generated::MARK_FIELDS;
+use kraft_report::Marks;
+
+use crate::epan::fields::INTERNAL_ERROR;
+use crate::epan::program::protocol;
+use crate::epan::state::session::with_plugin;
+use crate::epan::wrappers::gui::{self, CaptureFile, ReadState};
+use crate::epan::wrappers::program::warn;
+use crate::epan::wrappers::{Global, PacketInfo, Turn};
+
+#[derive(Default)]
+struct MarkState {
+    /// Whether any frame has a mark; `None` until they are computed.
+    exist: Option<bool>,
+    /// Whether a frame was shown before the first pass ended, as in a live capture.
+    has_unmarked_row: bool,
+    /// Whether a redissection was requested for such rows. Wireshark starts it later.
+    awaits_redissection: bool,
+    /// Whether they are from before that redissection, for its first pass.
+    are_kept: bool,
+}
+
+static STATE: Global<MarkState> = Global::new();
+
+/// Whether the GUI is in its first pass. Other programs revisit no frame during theirs.
+pub(super) fn is_reading(turn: &Turn) -> bool {
+    CaptureFile::get(turn).is_some_and(|file| file.state() == ReadState::Reading || file.is_redissecting())
+}
+
+/// Finds the evidence for the entries of the report, unless that is done. Returns whether any frame has a mark.
+fn compute(turn: &mut Turn) -> bool {
+    if let Some(exist) = STATE.get(turn).exist {
+        return exist;
+    }
+    let exist = with_plugin(turn, |plugin| {
+        if protocol::is_enabled() {
+            plugin.marks = Marks::new(&plugin.analysis, &mut plugin.evidence);
+        }
+        !plugin.marks.is_empty()
+    });
+    STATE.get(turn).exist = Some(exist == Some(true));
+    if exist.is_none() {
+        warn(
+            turn,
+            &format!(
+                "Kafka problems are not marked on their packets. {}.",
+                INTERNAL_ERROR.summary
+            ),
+        );
+    }
+    exist == Some(true)
+}
+
+/// Whether any frame has a mark in the first pass.
+#[inline]
+pub(crate) fn exist_in_first_pass(turn: &Turn) -> bool {
+    STATE.get(turn).are_kept
+}
+
+/// Whether any frame has a mark in the pass that dissects this packet.
+#[inline]
+pub(crate) fn exist(turn: &mut Turn, packet: PacketInfo) -> bool {
+    if packet.is_first_pass() {
+        return exist_in_first_pass(turn);
+    }
+    if STATE.get(turn).exist.is_none() && is_reading(turn) {
+        STATE.get(turn).has_unmarked_row = true;
+        return false;
+    }
+    compute(turn)
+}
+
+/// Refreshes what the GUI has derived from frames without marks. Only a redissection recolors the packet list. Applying the
+/// display filter again refreshes its result and the open statistics. Both are only done if necessary: they take another pass,
+/// during which a table that the option `-z` opens gets no packets.
+pub(crate) fn on_first_pass_done(turn: &mut Turn) {
+    let Some(filter) = CaptureFile::get(turn).map(CaptureFile::display_filter) else {
+        return;
+    };
+    let has_unmarked_row = STATE.get(turn).has_unmarked_row;
+    if !(has_unmarked_row || reads_marks(&filter)) || !compute(turn) {
+        return;
+    }
+    if has_unmarked_row {
+        STATE.get(turn).awaits_redissection = true;
+        gui::redissect(turn);
+    } else {
+        gui::request_filter(turn, &filter);
+    }
+}
+
+/// Whether the result of a display filter may change when the marks appear.
+fn reads_marks(filter: &str) -> bool {
+    // Wireshark's own fields include those of expert items and columns.
+    filter.contains("_ws.") || MARK_FIELDS.iter().any(|name| filter.contains(name))
+}
+
+/// Whether the file is closed and opened only for the redissection that shows the marks.
+pub(crate) fn are_kept(turn: &Turn) -> bool {
+    STATE.get(turn).awaits_redissection && CaptureFile::get(turn).is_some_and(CaptureFile::is_redissecting)
+}
+
+pub(super) fn on_file_opened(turn: &Turn) {
+    let are_kept = are_kept(turn);
+    *STATE.get(turn) = MarkState {
+        are_kept,
+        ..MarkState::default()
+    };
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_on_marks_or_on_expert_items_is_applied_again() {
+        assert!(reads_marks("tcp && kraft.problem == 1") && reads_marks("_ws.expert"));
+        assert!(!reads_marks("kraft.error_code != 0") && !reads_marks(""));
+    }
+}
