@@ -48,7 +48,8 @@ const RUNS: [(&[&str], &[Measurement]); 3] = [
         &[Measurement::dissection("filter")],
     ),
 ];
-/// Finding the connection of a message. Looking it up in epan each time would cost several times as much.
+/// Finding the connection of a message, once to classify it and once to decode it. Looking it up in epan each
+/// time would cost more.
 const CONNECTION: Measurement = Measurement {
     name: "connection",
     functions: &["connections::sender_of"],

@@ -63,7 +63,7 @@ fn register_ephemeral_gates() -> Result<(), Exception> {
     let owners: Vec<(u32, Dissector)> = entries
         .filter_map(|entry| Some((entry.number, entry.initial?)))
         .collect();
-    OWNERS.set(owners.iter().copied().collect());
+    OWNERS.get_or_init(|| owners.iter().copied().collect());
 
     let function = DissectorFunction::new(dissect_ephemeral_port);
     let mut gates = HashMap::default();

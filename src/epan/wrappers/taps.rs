@@ -204,7 +204,7 @@ fn keep_until_shutdown<L: Listener>(listener: L) -> *mut c_void {
     Rc::as_ptr(all.push_mut(Rc::new(listener))).cast_mut().cast()
 }
 
-/// A listener that was added. It stays unless it is [cancelled](Subscription::cancel).
+/// A listener that was added. It stays unless it is [canceled](Subscription::cancel).
 pub(crate) struct Subscription(*mut c_void);
 
 impl Subscription {
