@@ -167,7 +167,10 @@ mod tests {
             controller_ports,
             ..FileSettings::default()
         };
-        assert!(!is_called_by_preference(9093, &with(vec![9093..=9093])));
+        assert!(!is_called_by_preference(
+            9093,
+            &with(std::iter::once(9093..=9093).collect())
+        ));
         let changed = with(vec![9093..=9093, 19_093..=19_095]);
         assert!(is_called_by_preference(9093, &changed) && is_called_by_preference(19_094, &changed));
         assert!(!is_called_by_preference(9092, &changed) && !is_called_by_preference(65_536 + 9093, &changed));
