@@ -9,7 +9,7 @@ pub const RECORD_BATCH: FieldId = BATCHES.id_of("RecordBatch");
 pub(crate) const BASE_OFFSET: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
 pub(super) const BATCH_LENGTH: FieldId = BATCHES.id_of("RecordBatch.BatchLength");
 /// The epoch of the leader that wrote the batch.
-pub const LEADER_EPOCH: FieldId = BATCHES.id_of("RecordBatch.PartitionLeaderEpoch");
+pub(super) const LEADER_EPOCH: FieldId = BATCHES.id_of("RecordBatch.PartitionLeaderEpoch");
 pub(super) const MAGIC: FieldId = BATCHES.id_of("RecordBatch.Magic");
 pub(super) const CRC: FieldId = BATCHES.id_of("RecordBatch.Crc");
 pub(super) const CRC_STATUS: FieldId = BATCHES.id_of("RecordBatch.CrcStatus");
@@ -44,9 +44,9 @@ pub const OFFSET_DELTA: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Offs
 /// is known.
 pub const DELTAS: [FieldId; 2] = [TIMESTAMP_DELTA, OFFSET_DELTA];
 /// The absolute offset of a record. In a Produce request, a record only has it once the response is known.
-pub const RECORD_OFFSET: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Offset");
+pub(super) const RECORD_OFFSET: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Offset");
 /// The absolute timestamp of a record, in milliseconds since the Unix epoch.
-pub const RECORD_TIMESTAMP: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Timestamp");
+pub(super) const RECORD_TIMESTAMP: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Timestamp");
 /// The key of a record in a batch.
 pub const RECORD_KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Key");
 /// The value of a record in a batch.
