@@ -48,6 +48,24 @@ fn a_topics_folder_gives_its_name_and_the_outcomes_of_its_transactions() {
 }
 
 #[test]
+fn the_parent_of_partition_folders_is_an_error_that_names_one_of_them() {
+    let folder = empty_folder("parent-of-partitions");
+    let partition = folder.join("payments-0");
+    fs::create_dir(&partition).expect("its parent exists");
+    fs::copy(format!("{PAYMENTS}/{FIRST_SEGMENT}"), partition.join(FIRST_SEGMENT)).expect("it is bundled");
+    // This only has the name of a partition.
+    fs::create_dir(folder.join("backup-1")).expect("its parent exists");
+
+    let parent = folder.display().to_string();
+    let expected = format!(
+        "kraftshark: {parent} cannot be read: it contains the folders of partitions. Name one or more of them, such as {}\n",
+        partition.display()
+    );
+    assert_eq!(error_of(&["records", &parent]), expected);
+    assert_eq!(error_of(&["records", PAYMENTS, &parent]), expected);
+}
+
+#[test]
 fn a_segment_outside_its_folder_has_no_topic() {
     let segment = fs::read(format!("{PAYMENTS}/{FIRST_SEGMENT}")).expect("it is bundled");
     let lines = parse_lines(&output(&["records", &write_file("segment.bin", segment)]));

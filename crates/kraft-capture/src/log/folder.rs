@@ -137,12 +137,40 @@ fn first_bytes(path: &Path) -> io::Result<Vec<u8>> {
     Ok(start)
 }
 
-/// The segments and snapshots in a folder.
+/// The segments and snapshots in a folder that the user has named.
+///
+/// # Errors
+/// If it cannot be read, or if it is the parent of the partitions' folders.
 fn list_folder(folder: &Path) -> io::Result<Vec<PathBuf>> {
     if folder.join("meta.properties").exists() {
         let text = "it is a log directory of Kafka. Name a partition's folder in it, such as __cluster_metadata-0";
         return Err(io::Error::new(ErrorKind::InvalidInput, text));
     }
+    let files = log_files_in(folder)?;
+    if files.is_empty()
+        && let Some(partition) = first_partition_in(folder)?
+    {
+        let example = partition.display();
+        let text = format!("it contains the folders of partitions. Name one or more of them, such as {example}");
+        return Err(io::Error::new(ErrorKind::InvalidInput, text));
+    }
+    Ok(files)
+}
+
+/// The first subfolder, by name, that is named after a partition and has a segment or a snapshot.
+fn first_partition_in(folder: &Path) -> io::Result<Option<PathBuf>> {
+    let mut paths = BTreeSet::new();
+    for entry in fs::read_dir(folder)? {
+        paths.insert(entry?.path());
+    }
+    let has_log = |path: &Path| log_files_in(path).is_ok_and(|files| !files.is_empty());
+    Ok(paths
+        .into_iter()
+        .find(|path| partition_in_name(path).is_some() && has_log(path)))
+}
+
+/// The segments and snapshots in a folder, in the order of their names.
+fn log_files_in(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
