@@ -73,6 +73,8 @@ pub struct MetadataLog {
     pub feature_levels: BoundedMap<Name, FinalizedLevel, MAX_FEATURES>,
     /// The PDU, and its time, with the record that says that the migration from ZooKeeper is waiting for brokers.
     pub waits_for_migration: Option<(PduId, Timestamp)>,
+    /// The offset of the latest record about that migration.
+    migration_offset: Option<i64>,
 }
 
 impl MetadataLog {
@@ -115,10 +117,14 @@ impl MetadataLog {
                     );
                 }
             }
-            MetadataChange::Migration { waits: true } => {
-                _ = self.waits_for_migration.get_or_insert((response.pdu, response.time));
+            MetadataChange::Migration { waits } if Some(offset) >= self.migration_offset => {
+                self.migration_offset = Some(offset);
+                if waits {
+                    self.waits_for_migration.get_or_insert((response.pdu, response.time));
+                } else {
+                    self.waits_for_migration = None;
+                }
             }
-            MetadataChange::Migration { waits: false } => self.waits_for_migration = None,
             _ => {}
         }
         is_new
