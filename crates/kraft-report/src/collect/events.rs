@@ -299,6 +299,10 @@ fn labels_of_change(recorded: &RecordedChange, state: &State) -> SmallVec<Labels
 /// For each rule and text, the key of its latest connection event.
 type LatestConnectionEvents = HashMap<(&'static str, EventKey), EventKey>;
 
+/// The findings of metadata records that have their event, each as its response and its index there. The records of one
+/// response may be committed by several later ones.
+type ListedRecords = Cache<(PduId, usize), (), { limits::EVENTS }>;
+
 /// Collects the events in PDUs. Like a table, it processes each PDU as it passes, so that PDUs can be evicted.
 #[derive(Debug, Default)]
 pub(crate) struct EventLog {
@@ -313,6 +317,7 @@ pub(crate) struct EventLog {
     counted_in_pdu: HashSet<EventKey>,
     /// The event with which each fenced broker was fenced.
     fenced_brokers: Cache<NodeId, EventKey, { limits::EVENTS }>,
+    listed_records: ListedRecords,
     last_serial: u64,
 }
 
@@ -324,7 +329,6 @@ impl EventLog {
         let findings = log.items_of(pdu.id);
 
         let mut rejection_reason = None;
-        let mut listed = Vec::new();
         self.counted_in_pdu.clear();
         let changes = &analysis.state().timeline.changes;
         for (id, change) in changes.caused_by(pdu.id) {
@@ -335,7 +339,7 @@ impl EventLog {
             if let Change::RegistrationRejected { .. } = change {
                 rejection_reason = findings.iter().find(|finding| finding.is_reason());
                 self.add_rejection(id, change, rejection_reason.map(|item| item.finding), pdu, log);
-            } else if let Some(item) = finding_of_record(change, origin.pdu, &mut listed, log) {
+            } else if let Some(item) = finding_of_record(change, origin.pdu, &mut self.listed_records, log) {
                 key = self.unique_key();
                 self.record(key, EventSource::Finding(item.finding), at);
                 is_fencing = *item.rule == BROKER_FENCED;
@@ -645,7 +649,7 @@ fn is_brief_retry(logged: &LoggedFinding, now: Timestamp) -> bool {
 fn finding_of_record<'a>(
     change: Change,
     response: PduId,
-    listed: &mut Vec<(PduId, usize)>,
+    listed: &mut ListedRecords,
     log: &'a ExpertLog,
 ) -> Option<&'a ExpertItem> {
     use BrokerChange::{FencingInLog, UnchangedInLog, UnregisteredInLog};
@@ -660,8 +664,8 @@ fn finding_of_record<'a>(
     };
     let mut findings = log.items_of(response).iter().enumerate();
     let (index, item) =
-        findings.find(|(index, item)| is_about_broker(item) && !listed.contains(&(response, *index)))?;
-    listed.push((response, index));
+        findings.find(|(index, item)| is_about_broker(item) && listed.get(&(response, *index)).is_none())?;
+    listed.insert((response, index), ());
     Some(item)
 }
 

@@ -158,6 +158,22 @@ fn the_timeline_and_the_diagnosis_wait_for_the_commit_and_cite_the_frame_with_th
 }
 
 #[test]
+fn records_of_one_response_that_are_committed_one_by_one_each_get_their_own_event() {
+    let batches = [
+        batch_in_epoch(7, 0, &[fence(5, 1)]),
+        batch_in_epoch(7, 1, &[unregister(5, 1)]),
+    ];
+    let responses = [
+        served(7, 0, batches.concat()),
+        served(7, 1, Vec::new()),
+        served(7, 2, Vec::new()),
+    ];
+    let events = report_of(&capture_of(&responses)).events;
+    let count = |word: &str| events.iter().filter(|event| event.text.contains(word)).count();
+    assert_eq!((count("fenced"), count("unregistered")), (1, 1));
+}
+
+#[test]
 fn replaced_and_aborted_records_leave_no_trace_in_the_timeline_and_the_diagnosis() {
     let other = batch_in_epoch(8, 0, &[metadata_record(NO_OP_RECORD.key as u8, 0, &[&[0]])]);
     let replaced = [
