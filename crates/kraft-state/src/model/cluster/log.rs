@@ -19,7 +19,8 @@ pub(crate) struct BatchRun {
 }
 
 impl BatchRun {
-    /// Adds those records of the next batch to `out` that no transaction holds back, or whose transaction it ends.
+    /// Adds those records of the next batch to `out` that no transaction holds back, or whose transaction it ends. A
+    /// transaction that is too large to hold is released in parts, before its outcome is known.
     pub(crate) fn release(
         &mut self,
         offsets: Range<i64>,
@@ -34,8 +35,14 @@ impl BatchRun {
         for entry in entries {
             match (&entry.change, &mut self.transaction) {
                 (MetadataChange::Transaction(mark), open) => out.extend(mark.apply(open)),
-                (_, Some(held)) if held.len() < limits::UNANCHORED_CHANGES => held.push(entry),
-                _ => out.push(entry),
+                (_, Some(held)) => {
+                    // The oldest go first, because a record that follows a later one only fills in what is unknown.
+                    if held.len() >= limits::UNANCHORED_CHANGES {
+                        out.append(held);
+                    }
+                    held.push(entry);
+                }
+                (_, None) => out.push(entry),
             }
         }
     }
@@ -137,5 +144,41 @@ impl MetadataLog {
         let is_latest = position >= self.voters_at && self.is_new(entry);
         self.voters_at = self.voters_at.max(position);
         is_latest
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kraft_protocol::util::PduRef;
+
+    use super::*;
+    use crate::facts::BatchOrigin;
+    use crate::facts::image::TransactionMark;
+
+    #[test]
+    fn a_transaction_that_is_too_large_to_hold_keeps_the_order_of_its_records() {
+        let batch = BatchOrigin {
+            epoch: 1,
+            offset: 0,
+            time_ms: 0,
+            is_in_snapshot: false,
+            response: PduRef {
+                pdu: PduId(1),
+                frame: 2,
+                time: Timestamp::from_secs(1),
+            },
+        };
+        let last = limits::UNANCHORED_CHANGES as i64 + 10;
+        let entries = (0..=last).map(|offset| {
+            let change = match offset {
+                0 => MetadataChange::Transaction(TransactionMark::Begin),
+                _ if offset == last => MetadataChange::Transaction(TransactionMark::End),
+                _ => MetadataChange::TopicRemoved([0; 16]),
+            };
+            LogEntry { change, offset, batch }
+        });
+        let mut released = Vec::new();
+        BatchRun::default().release(0..last + 1, entries, &mut released);
+        assert!(released.iter().map(|entry| entry.offset).eq(1..last));
     }
 }
