@@ -58,10 +58,17 @@ impl TransactionMark {
         Some(mark)
     }
 
-    /// Begins or ends the transaction that holds back `open`. Returns what counts from now on.
+    /// Begins or ends a transaction. `open` has the records of the open one. Returns those that this mark commits.
     pub(crate) fn apply<T>(self, open: &mut Option<Vec<T>>) -> Vec<T> {
-        let held = std::mem::replace(open, (self == TransactionMark::Begin).then(Vec::new));
-        held.filter(|_| self == TransactionMark::End).unwrap_or_default()
+        let held = open.take();
+        match self {
+            TransactionMark::Begin => {
+                *open = Some(Vec::new());
+                Vec::new()
+            }
+            TransactionMark::End => held.unwrap_or_default(),
+            TransactionMark::Abort => Vec::new(),
+        }
     }
 }
 
