@@ -22,8 +22,8 @@ use crate::facts::versions::MAX_FEATURES;
 /// The name of the config with the minimum size of the ISR.
 pub(crate) const MIN_ISR: &[u8] = b"min.insync.replicas";
 
-/// The maximum number of voters that are read per record.
-const MAX_VOTERS: usize = 64;
+/// The maximum number of voters that are read per record, and kept per cluster.
+pub(crate) const MAX_VOTERS: usize = 64;
 
 /// The records that change nothing in a [`MetadataChange`], and that a log may have many of.
 const IRRELEVANT: [u16; 3] = [NO_OP_RECORD.id, PRODUCER_IDS_RECORD.id, USER_SCRAM_CREDENTIAL_RECORD.id];

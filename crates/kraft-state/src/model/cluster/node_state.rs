@@ -4,7 +4,8 @@ use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, PduId, PduRef, Time
 use smallvec::SmallVec;
 
 use super::log_fetch::LastLogFetches;
-use super::quorum::{MAX_VOTERS, Quorum};
+use super::quorum::Quorum;
+use crate::facts::image::MAX_VOTERS;
 use crate::facts::{Release, Vote};
 use crate::model::occurrences::Occurrences;
 use crate::thresholds::{LONG_FETCH_PAUSE, STOP_AFTER_REMOVAL};

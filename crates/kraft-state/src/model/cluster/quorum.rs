@@ -6,12 +6,11 @@ use kraft_protocol::util::{PduId, PduRef, Timestamp};
 use smallvec::SmallVec;
 
 use crate::facts::VoterChange;
+use crate::facts::image::MAX_VOTERS;
 use crate::thresholds::{MAX_ELECTION_TIME, MIN_SUSTAINED_TIME};
 
 /// The number of leaders that are stored per cluster. Older ones are evicted.
 const MAX_LEADERS: usize = 64;
-/// The maximum number of voters per cluster.
-pub(super) const MAX_VOTERS: usize = 64;
 
 /// The leader of an epoch, and the message that names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
