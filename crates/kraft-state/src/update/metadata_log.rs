@@ -50,32 +50,35 @@ impl Commit<'_> {
 
     /// Applies a record about a broker, a feature, a topic or the migration from ZooKeeper.
     fn apply_record(&self, entry: &LogEntry, state: &mut State) {
-        let broker = broker_change(entry);
-        let matters = match entry.change {
-            MetadataChange::Partition(_) | MetadataChange::PartitionChanged(_) | MetadataChange::Setting(_) => false,
-            MetadataChange::BrokerChanged(_) => broker.is_some(),
-            _ => true,
-        };
-        if !matters {
+        use MetadataChange::{FeatureLevel, Migration, Topic, TopicRemoved};
+        if let Some(record) = StatusRecord::of(entry) {
+            return self.apply_broker_record(record, entry, state);
+        }
+        if !matches!(
+            entry.change,
+            FeatureLevel(..) | Migration { .. } | Topic(..) | TopicRemoved(_)
+        ) {
             return;
         }
         let is_new = state.cluster.logs.entry(self.cluster).apply(entry);
         let is_event = is_new && !state.is_replayed(entry, self.cluster);
         let at = written_at(entry.batch, state);
         match entry.change {
-            MetadataChange::Topic(id, name) if is_event => state.record_topic_id(name, id, at),
-            MetadataChange::TopicRemoved(id) => _ = state.partitions.replicas.deleted.insert(id, ()),
-            MetadataChange::FeatureLevel(feature, level) if is_event && !entry.batch.is_in_snapshot => {
-                state
-                    .timeline
-                    .changes
-                    .record_at(at, Change::LevelFinalized(feature, level));
+            Topic(id, name) if is_event => state.record_topic_id(name, id, at),
+            TopicRemoved(id) => _ = state.partitions.replicas.deleted.insert(id, ()),
+            FeatureLevel(feature, level) if is_event && !entry.batch.is_in_snapshot => {
+                let change = Change::LevelFinalized(feature, level);
+                state.timeline.changes.record_at(at, change);
             }
             _ => {}
         }
+    }
 
-        let Some((id, change, status)) = broker else { return };
-        let node = state.node_in(self.cluster, id);
+    /// Applies a record that sets the status of a broker, and lists it in the timeline.
+    fn apply_broker_record(&self, record: StatusRecord, entry: &LogEntry, state: &mut State) {
+        let StatusRecord { broker, change, status } = record;
+        let node = state.node_in(self.cluster, broker);
+        let is_new = state.cluster.logs.entry(self.cluster).apply(entry);
         if is_new {
             if let BrokerChange::FencingInLog { is_fenced: true, .. } = change {
                 self.infer_session_timeout(node, entry, state);
@@ -84,15 +87,11 @@ impl Commit<'_> {
                 state.cluster.logs.entry(self.cluster).has_shutdown = status == BrokerStatus::ShuttingDown;
             }
             let has_changed = self.apply_status(node, entry, status, state);
-            let listed = match change {
-                _ if has_changed => Some(change),
-                BrokerChange::RegisteredInLog { .. } => Some(change),
-                _ => {
-                    matches!(status, BrokerStatus::Fenced | BrokerStatus::Gone).then_some(BrokerChange::UnchangedInLog)
-                }
-            };
-            if is_event && let Some(change) = listed {
-                state.timeline.changes.record_at(at, Change::Broker(id, change));
+            if !state.is_replayed(entry, self.cluster)
+                && let Some(listed) = record.listed_change(has_changed)
+            {
+                let at = written_at(entry.batch, state);
+                state.timeline.changes.record_at(at, Change::Broker(broker, listed));
             }
         }
         self.update_process(node, entry, is_new, state);
@@ -220,40 +219,46 @@ fn written_at(batch: BatchOrigin, state: &State) -> PduRef {
     at
 }
 
-/// The broker whose status a record sets, that change, and the new status.
-fn broker_change(entry: &LogEntry) -> Option<(i32, BrokerChange, BrokerStatus)> {
-    let offset = entry.offset;
-    let status_if = |is_fenced| {
-        if is_fenced {
-            BrokerStatus::Fenced
+/// A record that sets the status of a broker.
+#[derive(Clone, Copy)]
+struct StatusRecord {
+    broker: i32,
+    change: BrokerChange,
+    status: BrokerStatus,
+}
+
+impl StatusRecord {
+    /// Returns `None` for any other record.
+    fn of(entry: &LogEntry) -> Option<StatusRecord> {
+        use BrokerChange::{FencingInLog, RegisteredInLog, ShutdownInLog, UnregisteredInLog};
+        use BrokerStatus::{Fenced, Gone, Running, ShuttingDown};
+        let offset = entry.offset;
+        let record = |broker, change, status| Some(StatusRecord { broker, change, status });
+        let status_if = |is_fenced| if is_fenced { Fenced } else { Running };
+        match &entry.change {
+            MetadataChange::BrokerRegistered(_, update) => {
+                record(update.broker, RegisteredInLog { offset }, status_if(update.is_fenced?))
+            }
+            MetadataChange::BrokerChanged(update) => match update.is_fenced {
+                Some(is_fenced) => record(update.broker, FencingInLog { offset, is_fenced }, status_if(is_fenced)),
+                None if update.starts_shutdown => record(update.broker, ShutdownInLog { offset }, ShuttingDown),
+                None => None,
+            },
+            MetadataChange::Unregistered(NodeRole::Broker, id) => record(*id, UnregisteredInLog { offset }, Gone),
+            _ => None,
+        }
+    }
+
+    /// The change for the timeline, if any. Unless the status `has_changed`, the broker's own messages have shown it before.
+    const fn listed_change(self, has_changed: bool) -> Option<BrokerChange> {
+        if has_changed || matches!(self.change, BrokerChange::RegisteredInLog { .. }) {
+            Some(self.change)
+        } else if matches!(self.status, BrokerStatus::Fenced | BrokerStatus::Gone) {
+            Some(BrokerChange::UnchangedInLog)
         } else {
-            BrokerStatus::Running
+            None
         }
-    };
-    Some(match &entry.change {
-        MetadataChange::BrokerRegistered(_, update) => (
-            update.broker,
-            BrokerChange::RegisteredInLog { offset },
-            status_if(update.is_fenced?),
-        ),
-        MetadataChange::BrokerChanged(update) => match update.is_fenced {
-            Some(is_fenced) => (
-                update.broker,
-                BrokerChange::FencingInLog { offset, is_fenced },
-                status_if(is_fenced),
-            ),
-            None if update.starts_shutdown => (
-                update.broker,
-                BrokerChange::ShutdownInLog { offset },
-                BrokerStatus::ShuttingDown,
-            ),
-            None => return None,
-        },
-        MetadataChange::Unregistered(NodeRole::Broker, id) => {
-            (*id, BrokerChange::UnregisteredInLog { offset }, BrokerStatus::Gone)
-        }
-        _ => return None,
-    })
+    }
 }
 
 /// Adds what the timeline lists of a record to the `changes` of the records before it.
