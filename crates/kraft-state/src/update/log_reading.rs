@@ -6,6 +6,7 @@ use kraft_protocol::util::PduRef;
 
 use crate::facts::image::{LogFetch, MetadataChange, NodeRole, SnapshotPart};
 use crate::facts::{BatchOrigin, ClusterName, Facts, LogEntry, LogNews};
+use crate::model::ids::ClusterKey;
 use crate::model::image::logged::{LoggedBatch, LoggedImage};
 use crate::model::image::replay::{FetchedBatch, SnapshotLoad};
 use crate::model::image::sequence::{BatchFate, SettledBatch};
@@ -19,6 +20,7 @@ pub fn read_log(facts: &Facts, keeps_image: bool, state: &mut State) -> Option<B
     let mut reading = LogReading {
         response: facts.pdu_ref(),
         cluster,
+        key: state.cluster_key(cluster),
         keeps_image,
         news: LogNews::default(),
     };
@@ -33,6 +35,7 @@ pub fn read_log(facts: &Facts, keeps_image: bool, state: &mut State) -> Option<B
 struct LogReading {
     response: PduRef,
     cluster: ClusterName,
+    key: ClusterKey,
     keeps_image: bool,
     news: LogNews,
 }
@@ -46,8 +49,7 @@ impl LogReading {
         }
         let live_from = live_from.unwrap_or(i64::MAX);
 
-        let key = state.cluster_key(self.cluster);
-        let mut sequence = std::mem::take(&mut state.images.logs.entry(key).sequence);
+        let mut sequence = std::mem::take(&mut state.images.logs.entry(self.key).sequence);
         let mut has_changes = false;
         let mut settled = Vec::new();
         let read = |header: &BatchHeader| {
@@ -57,7 +59,7 @@ impl LogReading {
         };
         sequence.add(fetch, read, |batch| settled.push(batch));
 
-        let replay = state.images.logs.entry(key);
+        let replay = state.images.logs.entry(self.key);
         replay.sequence = sequence;
         replay.last_response = Some(self.response);
         replay.high_watermark = replay.high_watermark.max(fetch.high_watermark);
@@ -87,9 +89,8 @@ impl LogReading {
 
     /// The diagnosis takes any chunk, but the tables only a snapshot of which all chunks were seen.
     fn read_snapshot(&mut self, part: &SnapshotPart, is_complete: bool, state: &mut State) {
-        let key = state.cluster_key(self.cluster);
         let id = (part.end_offset, part.size);
-        let snapshot = &mut state.images.logs.entry(key).snapshot;
+        let snapshot = &mut state.images.logs.entry(self.key).snapshot;
         if snapshot
             .as_ref()
             .is_some_and(|load| load.id == id && part.position < load.position)
@@ -120,7 +121,7 @@ impl LogReading {
             batches.push(into_logged(batch));
         }
 
-        let replay = state.images.logs.entry(key);
+        let replay = state.images.logs.entry(self.key);
         let is_next = |load: &&mut SnapshotLoad| is_complete && load.id == id && load.position == part.position;
         let Some(load) = replay.snapshot.as_mut().filter(is_next) else {
             return;
@@ -155,14 +156,13 @@ impl LogReading {
         } else {
             state.images.reader.read(header, is_live, &state.names)
         };
-        let key = state.cluster_key(self.cluster);
         for (offset, change) in &mut changes {
             *offset = snapshot_end.map_or(*offset, |end| end.saturating_sub(1));
             // An id stands for the same topic or process whatever becomes of its record.
             match change {
                 MetadataChange::Topic(id, name) => state.names.record_topic_name(*id, *name, self.response.pdu),
                 MetadataChange::BrokerRegistered(profile, update) if self.keeps_image => {
-                    let process = (key.node(update.broker), profile.incarnation);
+                    let process = (self.key.node(update.broker), profile.incarnation);
                     state
                         .images
                         .profiles
