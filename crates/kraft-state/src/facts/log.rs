@@ -12,12 +12,12 @@ pub struct LogEntry {
     /// The offset of the record. For a record of a snapshot, this is the last offset that the snapshot covers.
     pub(crate) offset: i64,
     /// What it shares with the other records of its batch.
-    pub batch: BatchOrigin,
+    pub batch: LogBatchInfo,
 }
 
 /// Where a batch of the metadata log comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BatchOrigin {
+pub struct LogBatchInfo {
     /// The epoch of the controller that wrote it.
     pub epoch: i32,
     /// The offset of its first record.
@@ -30,7 +30,7 @@ pub struct BatchOrigin {
     pub(crate) response: PduRef,
 }
 
-impl BatchOrigin {
+impl LogBatchInfo {
     /// Returns when the batch was written. A replica may fetch it much later.
     ///
     /// It is known to be from between `after` and its response. If the controller's clock contradicts that, the result is
@@ -47,7 +47,7 @@ impl BatchOrigin {
 
 /// The records that matter for the diagnosis, and that a response is the first to have or to commit.
 #[derive(Debug, Default)]
-pub struct LogNews {
+pub struct LogUpdates {
     /// The records about brokers and features that it has. A later leader may still replace them.
     pub fetched: Vec<LogEntry>,
     /// The records about elections and voters that it has. As in Kafka, these count before their commit.
@@ -65,7 +65,7 @@ mod tests {
     #[test]
     fn a_record_that_is_fetched_late_keeps_the_timestamp_of_its_controller() {
         let at = Timestamp::from_secs;
-        let batch = |time_ms| BatchOrigin {
+        let batch = |time_ms| LogBatchInfo {
             epoch: 1,
             offset: 7,
             time_ms,

@@ -9,7 +9,7 @@ use super::client::ClientKey;
 use super::errors::{ResponseErrors, TopicPartition};
 use super::fetch::FetchedPartition;
 use super::group::{GroupRequest, GroupResponse, PendingGroupRequest};
-use super::log::LogNews;
+use super::log::LogUpdates;
 use super::offsets::OffsetCommit;
 use super::partitions::PartitionEntry;
 use super::produce::ProduceInfo;
@@ -172,7 +172,7 @@ pub struct Facts<'a> {
     /// The content that was read for the checks and the state.
     pub content: &'a MessageContent<'a>,
     /// For a response with the metadata log or a snapshot: what it adds.
-    pub log: Option<&'a LogNews>,
+    pub log: Option<&'a LogUpdates>,
     /// For a quorum message: its content, and the cluster of the quorum.
     pub quorum_message: Option<(&'a QuorumMessage<'a>, ClusterName)>,
 }

@@ -36,7 +36,7 @@ pub use errors::{NO_TOPIC_ID, ResponseError, TopicPartition};
 pub use fetch::{FetchConfig, FetchLimits, FetchedPartition};
 pub use group::{GroupRequest, GroupResponse, MemberAction, MemberId, MemberTimeouts, PendingGroupRequest};
 pub use library::Library;
-pub use log::{BatchOrigin, LogEntry, LogNews};
+pub use log::{LogBatchInfo, LogEntry, LogUpdates};
 pub use message::{Facts, MessageContent, RequestInfo};
 pub use metadata::{BrokerAddress, BrokerList, TopicLayout};
 pub use partitions::{HIGH_WATERMARK, PartitionEntry, PartitionKey, read_partitions};

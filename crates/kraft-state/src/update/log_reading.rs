@@ -5,7 +5,7 @@ use kraft_protocol::decode::records::{BatchHeader, batch_headers};
 use kraft_protocol::util::PduRef;
 
 use crate::facts::image::{LogFetch, MetadataChange, NodeRole, SnapshotPart};
-use crate::facts::{BatchOrigin, ClusterName, Facts, LogEntry, LogNews};
+use crate::facts::{ClusterName, Facts, LogBatchInfo, LogEntry, LogUpdates};
 use crate::model::ids::ClusterKey;
 use crate::model::image::logged::{LoggedBatch, LoggedImage};
 use crate::model::image::replay::{FetchedBatch, SnapshotLoad};
@@ -15,20 +15,20 @@ use crate::state::State;
 /// Reads what a response adds to the metadata log. The checks need that, so this comes before them. Unless it `keeps_image`,
 /// the tables get nothing.
 #[inline]
-pub fn read_log(facts: &Facts, keeps_image: bool, state: &mut State) -> Option<Box<LogNews>> {
+pub fn read_log(facts: &Facts, keeps_image: bool, state: &mut State) -> Option<Box<LogUpdates>> {
     let (_, cluster) = facts.quorum_message?;
     let mut reading = LogReading {
         response: facts.pdu_ref(),
         cluster,
         key: state.cluster_key(cluster),
         keeps_image,
-        news: LogNews::default(),
+        updates: LogUpdates::default(),
     };
     match LogFetch::read(facts.message) {
         Some(fetch) => reading.read_fetch(&fetch, state.host_facts(facts.server.host).knows_replicas, state),
         None => reading.read_snapshot(&SnapshotPart::read(facts.message)?, facts.is_complete, state),
     }
-    Some(Box::new(reading.news))
+    Some(Box::new(reading.updates))
 }
 
 /// The reading of one response.
@@ -37,7 +37,7 @@ struct LogReading {
     cluster: ClusterName,
     key: ClusterKey,
     keeps_image: bool,
-    news: LogNews,
+    updates: LogUpdates,
 }
 
 impl LogReading {
@@ -80,7 +80,11 @@ impl LogReading {
                 MetadataChange::Transaction(_) => true,
                 _ => is_always_needed(change),
             };
-            run.release(offsets.clone(), entries(&content, is_needed), &mut self.news.committed);
+            run.release(
+                offsets.clone(),
+                entries(&content, is_needed),
+                &mut self.updates.committed,
+            );
             if self.keeps_image {
                 replay.settled.add(offsets, into_logged(content));
             }
@@ -116,7 +120,7 @@ impl LogReading {
         for header in batch_headers(&joined).chain(batch_headers(rest)) {
             let batch = self.read_batch(&header, Some(part.end_offset), false, state);
             if !batch.is_control {
-                self.news.committed.extend(entries(&batch, is_always_needed));
+                self.updates.committed.extend(entries(&batch, is_always_needed));
             }
             batches.push(into_logged(batch));
         }
@@ -171,7 +175,7 @@ impl LogReading {
                 _ => {}
             }
         }
-        let origin = BatchOrigin {
+        let origin = LogBatchInfo {
             epoch: header.leader_epoch().unwrap_or(-1),
             offset: header.base_offset,
             time_ms: header.max_timestamp().unwrap_or(-1),
@@ -184,9 +188,9 @@ impl LogReading {
             changes,
         };
         if batch.is_control {
-            self.news.control.extend(entries(&batch, |_| true));
+            self.updates.control.extend(entries(&batch, |_| true));
         } else if snapshot_end.is_none() {
-            self.news.fetched.extend(entries(&batch, is_about_broker_or_feature));
+            self.updates.fetched.extend(entries(&batch, is_about_broker_or_feature));
         }
         batch
     }

@@ -6,7 +6,7 @@ use kraft_protocol::util::{Endpoint, NameTable, PduRef, Timestamp};
 
 use crate::facts::admin::MAX_REQUESTED;
 use crate::facts::image::{MetadataChange, NodeRole, PartitionUpdate};
-use crate::facts::{BatchOrigin, ChangeSubject, ChangeValue, ClusterChange, ClusterName, Facts, LogEntry};
+use crate::facts::{ChangeSubject, ChangeValue, ClusterChange, ClusterName, Facts, LogBatchInfo, LogEntry};
 use crate::model::cluster::broker::{BrokerStatus, LoggedRegistration};
 use crate::model::cluster::life_cycle::BrokerEvent;
 use crate::model::ids::NodeId;
@@ -209,7 +209,7 @@ impl Commit<'_> {
 
 /// The response with a batch, at the time at which that was written. A node fetches late exactly when it is in trouble. The
 /// controller has its own clock, so a timestamp before the capture or after the response is ignored.
-fn written_at(batch: BatchOrigin, state: &State) -> PduRef {
+fn written_at(batch: LogBatchInfo, state: &State) -> PduRef {
     let mut at = batch.response;
     // The timestamp is rounded down, which would put a record before the request that has caused it.
     let written = Timestamp::from_millis(batch.time_ms.saturating_add(1));

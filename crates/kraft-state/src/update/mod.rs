@@ -112,8 +112,8 @@ pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
 
     if let Some((message, cluster)) = facts.quorum_message {
         info = quorum::on_message(facts, message, cluster, state);
-        if let Some(news) = facts.log {
-            metadata_log::on_commit(facts, &news.committed, cluster, state);
+        if let Some(updates) = facts.log {
+            metadata_log::on_commit(facts, &updates.committed, cluster, state);
         }
     }
     merge_named_topics(facts.id, state);

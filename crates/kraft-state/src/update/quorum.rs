@@ -713,7 +713,7 @@ impl QuorumUpdater<'_> {
     /// leaders, and not necessarily the current one.
     fn apply_control_records(&mut self) {
         let facts = self.facts;
-        for entry in facts.log.into_iter().flat_map(|news| &news.control) {
+        for entry in facts.log.into_iter().flat_map(|updates| &updates.control) {
             let voters = match &entry.change {
                 MetadataChange::Elected(leader, voters) => {
                     self.quorum().record_past_leader(Leader {

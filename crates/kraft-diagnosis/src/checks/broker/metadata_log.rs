@@ -26,9 +26,9 @@ pub(super) fn on_records(context: &Context, out: &mut Recorder) {
 }
 
 /// The records that were written during the capture, and were not fetched before.
-fn news<'a>(context: &Context<'a>) -> impl Iterator<Item = &'a LogEntry> {
+fn live_records<'a>(context: &Context<'a>) -> impl Iterator<Item = &'a LogEntry> {
     let Context { facts, state, .. } = *context;
-    let fetched = facts.log.into_iter().flat_map(|news| &news.fetched);
+    let fetched = facts.log.into_iter().flat_map(|updates| &updates.fetched);
     fetched.filter(move |entry| {
         facts
             .quorum_message
@@ -44,7 +44,7 @@ fn controller(context: &Context, entry: &LogEntry) -> Option<i32> {
 }
 
 fn fenced(context: &Context, out: &mut Recorder) {
-    for entry in news(context) {
+    for entry in live_records(context) {
         let MetadataChange::BrokerChanged(BrokerUpdate {
             broker,
             is_fenced: Some(true),
@@ -82,7 +82,7 @@ fn fenced(context: &Context, out: &mut Recorder) {
 }
 
 fn unregistered(context: &Context, out: &mut Recorder) {
-    for entry in news(context) {
+    for entry in live_records(context) {
         let MetadataChange::Unregistered(NodeRole::Broker, broker) = entry.change else {
             continue;
         };
@@ -100,7 +100,7 @@ fn unregistered(context: &Context, out: &mut Recorder) {
 }
 
 fn finalized(context: &Context, out: &mut Recorder) {
-    for entry in news(context) {
+    for entry in live_records(context) {
         if let MetadataChange::FeatureLevel(feature, level) = entry.change {
             out.report(LEVEL_FINALIZED.says(words::finalized(feature, level, &context.state.names), ""));
         }
@@ -111,7 +111,7 @@ fn another_process(context: &Context, out: &mut Recorder) {
     let Some(cluster) = context.state.cluster_of(context.facts.connection) else {
         return;
     };
-    for entry in news(context) {
+    for entry in live_records(context) {
         let MetadataChange::BrokerRegistered(profile, BrokerUpdate { broker, epoch, .. }) = &entry.change else {
             continue;
         };

@@ -152,12 +152,12 @@ mod tests {
     use kraft_protocol::util::PduRef;
 
     use super::*;
-    use crate::facts::BatchOrigin;
+    use crate::facts::LogBatchInfo;
     use crate::facts::image::TransactionMark;
 
     #[test]
     fn a_transaction_that_is_too_large_to_hold_keeps_the_order_of_its_records() {
-        let batch = BatchOrigin {
+        let batch = LogBatchInfo {
             epoch: 1,
             offset: 0,
             time_ms: 0,

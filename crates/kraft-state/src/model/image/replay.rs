@@ -11,7 +11,7 @@ use kraft_protocol::util::{PduRef, limits};
 
 use super::logged::{LoggedBatch, LoggedImage};
 use super::sequence::LogSequence;
-use crate::facts::BatchOrigin;
+use crate::facts::LogBatchInfo;
 use crate::facts::image::MetadataChange;
 
 /// The chunks of a snapshot that were seen so far, from its start and without a gap.
@@ -78,7 +78,7 @@ impl SettledLog {
 /// A batch that waits for its commit.
 #[derive(Debug)]
 pub(crate) struct FetchedBatch {
-    pub(crate) origin: BatchOrigin,
+    pub(crate) origin: LogBatchInfo,
     pub(crate) is_control: bool,
     pub(crate) changes: Vec<(i64, MetadataChange)>,
 }
