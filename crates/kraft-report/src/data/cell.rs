@@ -70,7 +70,7 @@ pub(crate) const PLAIN_LIST: ColumnType = ColumnType::List(|items| abbreviate(it
 
 /// The type of a column with a list of texts that is shown whole.
 pub(crate) const WHOLE_LIST: ColumnType = ColumnType::List(|items| {
-    // This is room for ids, which most lists have.
+    // Most lists have UUIDs, which take 24 bytes with their separator.
     let mut text = String::with_capacity(24 * items.len());
     for item in items {
         if !text.is_empty() {

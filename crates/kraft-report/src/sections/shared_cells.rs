@@ -22,7 +22,7 @@ pub(crate) enum SharedText {
     Uuid([u8; 16]),
 }
 
-/// The cells so far.
+/// The cells that were built so far, by their content.
 #[derive(Debug, Default)]
 pub(crate) struct SharedCells {
     texts: RefCell<HashMap<SharedText, Cell>>,

@@ -70,7 +70,7 @@ struct BrokerRegistration {
     epoch: Option<i64>,
     profile: Option<Arc<NodeProfile>>,
     rack: Option<Name>,
-    /// The status according to the committed records, if the process does not tell it.
+    /// The status in Kafka's files. It is `None` in a capture, where the process has the status.
     status: Option<BrokerStatus>,
 }
 

@@ -15,7 +15,7 @@ pub struct LogEntry {
     pub batch: LogBatchInfo,
 }
 
-/// Where a batch of the metadata log comes from.
+/// The position of a batch in the metadata log, and where the capture has it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogBatchInfo {
     /// The epoch of the controller that wrote it.

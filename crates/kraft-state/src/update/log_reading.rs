@@ -12,8 +12,8 @@ use crate::model::image::replay::{FetchedBatch, SnapshotLoad};
 use crate::model::image::sequence::{BatchFate, SettledBatch};
 use crate::state::State;
 
-/// Reads what a response adds to the metadata log. The checks need that, so this comes before them. Unless it `keeps_image`,
-/// the tables get nothing.
+/// Reads what a response adds to the metadata log, before the checks run. With `keeps_image`, this also updates the image for
+/// the tables. Returns `None` unless the message is a successful Fetch or FetchSnapshot response for that log.
 #[inline]
 pub fn read_log(facts: &Facts, keeps_image: bool, state: &mut State) -> Option<Box<LogUpdates>> {
     let (_, cluster) = facts.quorum_message?;
@@ -41,7 +41,8 @@ struct LogReading {
 }
 
 impl LogReading {
-    /// Changes from before the capture only serve to find out-of-sync replicas, so they matter if the server `knows_replicas`.
+    /// Reads the new batches of a Fetch response, and passes on those that it commits. Partition changes from before the capture
+    /// only serve to find out-of-sync replicas, so the diagnosis gets them only if the server `knows_replicas`.
     fn read_fetch(&mut self, fetch: &LogFetch, knows_replicas: bool, state: &mut State) {
         let live_from = &mut state.cluster.logs.entry(self.cluster).live_from;
         if fetch.high_watermark >= 0 {
@@ -68,6 +69,7 @@ impl LogReading {
         }
         let log = state.cluster.logs.entry(self.cluster);
         for SettledBatch { offsets, fate, content } in settled {
+            // A batch is only uncommitted here if too many were waiting. It counts, because it is never read again.
             if fate == BatchFate::Replaced {
                 continue;
             }
@@ -91,7 +93,7 @@ impl LogReading {
         }
     }
 
-    /// The diagnosis takes any chunk, but the tables only a snapshot of which all chunks were seen.
+    /// Reads a chunk of a snapshot. The diagnosis takes any chunk, but the tables only a snapshot of which all were seen.
     fn read_snapshot(&mut self, part: &SnapshotPart, is_complete: bool, state: &mut State) {
         let id = (part.end_offset, part.size);
         let snapshot = &mut state.images.logs.entry(self.key).snapshot;

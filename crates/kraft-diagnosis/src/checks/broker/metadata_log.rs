@@ -1,5 +1,5 @@
-//! Notes on the metadata records about brokers and feature levels. They are on the response that has the record, and the
-//! timeline lists them once that is committed.
+//! Notes on the metadata records about brokers and feature levels. A note is on the first response that has its record, which
+//! may not be committed yet. The timeline lists a fencing, an unregistration or a level only after its commit.
 
 use kraft_state::facts::LogEntry;
 use kraft_state::facts::image::{BrokerUpdate, MetadataChange, NodeRole};
