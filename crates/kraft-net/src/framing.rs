@@ -170,14 +170,20 @@ pub enum PduLength {
 }
 
 /// The length of the PDU at the start of a segment.
-///
-/// If the size prefix is implausible, the rest of the segment counts as one PDU, so that reassembly does not wait for
-/// more. The decoder then reports the invalid size. The plugin does the same in `src/epan/dissect/pdu.rs`.
 pub fn pdu_length(segment: &Segment) -> PduLength {
     match segment.size_prefix_at(0) {
-        Some(size) if size <= segment.max_size => PduLength::Known(size.saturating_add(SIZE_PREFIX_LENGTH)),
-        Some(_) => PduLength::Known(segment.length),
+        Some(size) => PduLength::Known(length_by_prefix(size, segment.length, segment.max_size)),
         None => segment.missing_header(),
+    }
+}
+
+/// The length of the PDU that begins with this size prefix. If that is implausible, the `remaining` bytes of the segment count
+/// as one PDU, so that reassembly does not wait for more. The decoder then reports the invalid size.
+pub const fn length_by_prefix(size_prefix: u32, remaining: u32, max_size: u32) -> u32 {
+    if size_prefix > max_size {
+        remaining
+    } else {
+        size_prefix.saturating_add(SIZE_PREFIX_LENGTH)
     }
 }
 
@@ -698,6 +704,13 @@ mod tests {
     use kraft_protocol::schema::messages::BROKER_REGISTRATION_REQUEST;
 
     use super::*;
+
+    #[test]
+    fn an_implausible_size_takes_the_rest_of_the_segment() {
+        assert_eq!(length_by_prefix(100, 30, 100), 104);
+        assert_eq!(length_by_prefix(101, 30, 100), 30);
+        assert_eq!(length_by_prefix(u32::MAX, 30, u32::MAX), u32::MAX);
+    }
 
     /// The last `length` bytes of a 24-byte response with this correlation id.
     fn response(correlation_id: u8, length: usize) -> Vec<u8> {

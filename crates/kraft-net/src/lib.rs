@@ -39,7 +39,7 @@ pub use correlation::{CorrelationIdPrefix, Exchange, InFlightRequests, api_waits
 pub use dns::{DnsKind, DnsMessage, RecentDnsMessages, without_search_domains};
 pub use framing::{
     ExpectedPdus, Framer, MAX_API_KEY, MAX_SIZE, PduLength, PduProgress, SIZE_PREFIX_LENGTH, Segment, SnapLength,
-    is_request_fragment, may_start_request, pdu_length,
+    is_request_fragment, length_by_prefix, may_start_request, pdu_length,
 };
 pub use gaps::{CaptureGaps, StreamGaps};
 pub use icmp::QuotedSegment;

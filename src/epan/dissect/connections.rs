@@ -100,9 +100,8 @@ pub(crate) fn route_of(packet: PacketInfo) -> Route {
         by_side: [a, b],
         source,
     } = Endpoints::of(packet);
-    let hosts = a.1.ip().zip(b.1.ip()).filter(|_| a.1.kind == b.1.kind);
     Route {
-        hosts: hosts.map(|hosts| BySide(hosts.into())),
+        hosts: Address::ips([a.1, b.1]).map(BySide),
         ports: BySide([a.0 as u16, b.0 as u16]),
         sender: source,
         server_port: None,

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use kraft_analysis::{Pass, Pdu};
-use kraft_net::{SIZE_PREFIX_LENGTH, Side};
+use kraft_net::{Side, length_by_prefix};
 use kraft_protocol::bytes::{ByteRange, DecodeStop, StopReason};
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId};
 
@@ -68,16 +68,6 @@ pub(super) fn enter_frame<'p>(turn: &Turn, packet: PacketInfo<'p>, frame: u32) -
     }))
 }
 
-/// The length of the PDU that begins with this size prefix. If that is implausible, the `remaining` bytes of the segment count
-/// as one PDU, so that the plugin does not wait for more. The invalid size is then reported.
-pub(super) const fn pdu_length(size_prefix: u32, remaining: u32, max_size: u32) -> u32 {
-    if size_prefix > max_size {
-        remaining
-    } else {
-        size_prefix.saturating_add(SIZE_PREFIX_LENGTH)
-    }
-}
-
 /// What is the same for all PDUs in a segment.
 #[derive(Clone, Copy)]
 pub(super) struct SegmentReader<'p> {
@@ -97,7 +87,7 @@ pub(super) struct SegmentReader<'p> {
 
 impl PduReader for SegmentReader<'_> {
     fn length_of(&self, size_prefix: u32, remaining: u32) -> u32 {
-        pdu_length(size_prefix, remaining, self.max_size)
+        length_by_prefix(size_prefix, remaining, self.max_size)
     }
 
     async fn read(&self, call: &mut Call<'_>) -> Outcome {
@@ -277,16 +267,4 @@ fn paint_pdu(packet: &Packet, pdu: &Pdu, has_tree: bool, plugin: &mut Plugin) ->
     paint::paint(packet, &annotated, &plugin.frames, &mut plugin.paint);
     panic_for_test(pdu.captured, b"panic in paint");
     Some(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_implausible_size_takes_the_rest_of_the_segment() {
-        assert_eq!(pdu_length(100, 30, 100), 104);
-        assert_eq!(pdu_length(101, 30, 100), 30);
-        assert_eq!(pdu_length(u32::MAX, 30, u32::MAX), u32::MAX);
-    }
 }

@@ -8,7 +8,6 @@ use kraft_protocol::util::{FrameRef, Timestamp};
 use super::bytes::{is_one_pdu, segment_of};
 use super::connections::sender_of;
 use super::needs::readers;
-use super::pdu::pdu_length;
 use crate::epan::fields::keep_worst;
 use crate::epan::program::demand::has_second_pass;
 use crate::epan::program::preferences::preferences;
@@ -95,7 +94,7 @@ struct QueuedPdus;
 
 impl PduReader for QueuedPdus {
     fn length_of(&self, size_prefix: u32, remaining: u32) -> u32 {
-        pdu_length(size_prefix, remaining, preferences().max_message_size.get())
+        kraft_net::length_by_prefix(size_prefix, remaining, preferences().max_message_size.get())
     }
 
     async fn read(&self, call: &mut Call<'_>) -> Outcome {

@@ -5,7 +5,7 @@ use kraft_net::Segment;
 use kraft_protocol::util::FrameRef;
 
 use super::bytes::{is_one_pdu, segment_of};
-use super::connections::{Sender, connection_of_payload, sender_of};
+use super::connections::{Sender, connection_of_payload};
 use super::needs::{needs_of, skip_unused_analysis};
 use super::pdu::{SegmentReader, enter_frame, is_at_start_of_file};
 use super::{queue, warnings};
@@ -35,8 +35,9 @@ pub(crate) async fn dissect_messages<'p>(
     call: &mut Call<'p>,
     bytes: Buffer<'p>,
     caller: &Caller,
+    sender: Sender,
 ) -> Result<(), Exception> {
-    let Some(reader) = &begin_segment(call) else {
+    let Some(reader) = &begin_segment(call, sender) else {
         return Ok(());
     };
     let split = with_plugin(&call.turn, |plugin| {
@@ -77,7 +78,7 @@ pub(crate) async fn dissect_messages<'p>(
 
 /// Returns `None` if an ICMP error quotes the segment, because its message would repeat the original.
 #[inline]
-fn begin_segment<'p>(call: &mut Call<'p>) -> Option<SegmentReader<'p>> {
+fn begin_segment<'p>(call: &mut Call<'p>, Sender { mut connection, side }: Sender) -> Option<SegmentReader<'p>> {
     let packet = call.packet;
     let frame = frame_ref_of(&call.turn, packet);
     let is_delivery = call.tree.is_some() && *IS_DELIVERING.get(&call.turn);
@@ -90,7 +91,6 @@ fn begin_segment<'p>(call: &mut Call<'p>) -> Option<SegmentReader<'p>> {
     }
 
     let turn = &call.turn;
-    let Sender { mut connection, side } = sender_of(turn, packet);
     if packet.is_first_pass() {
         connection = connection_of_payload(turn, connection);
     }

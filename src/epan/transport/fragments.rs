@@ -7,7 +7,7 @@ use foldhash::HashMap;
 use kraft_net::{SIZE_PREFIX_LENGTH, SeqRange, is_request_fragment};
 
 use crate::epan::dissect::bytes::segment_of;
-use crate::epan::dissect::connections::sender_of;
+use crate::epan::dissect::connections::{Sender, sender_of};
 use crate::epan::dissect::segment::dissect_messages;
 use crate::epan::state::session::{frame_of, with_plugin};
 use crate::epan::wrappers::{Buffer, Call, Caller, CallingLayer, Conversation, Global, Outcome, Turn, catch_panic};
@@ -154,14 +154,19 @@ fn kept_joined<'p>(call: &Call<'p>, bytes: Buffer<'p>) -> Option<Buffer<'p>> {
 
 /// Dissects a segment, with the fragment before it if a heuristic has needed that.
 #[inline]
-pub(super) async fn dissect_segment<'p>(call: &mut Call<'p>, bytes: Buffer<'p>, caller: &Caller) -> Outcome {
+pub(super) async fn dissect_segment<'p>(
+    call: &mut Call<'p>,
+    bytes: Buffer<'p>,
+    caller: &Caller,
+    sender: Sender,
+) -> Outcome {
     let joined = kept_joined(call, bytes).unwrap_or(bytes);
     let fragment_length = joined.captured_length() - bytes.captured_length();
     let caller = Caller {
         tcp: caller.tcp.map(|tcp| tcp.moved_by(-(fragment_length as i32))),
         ..*caller
     };
-    dissect_messages(call, joined, &caller).await?;
+    dissect_messages(call, joined, &caller, sender).await?;
     if fragment_length > 0
         && let Some(start) = call.packet.reassembly_start()
     {

@@ -7,7 +7,7 @@ use super::fragments::dissect_segment;
 use super::handles::{CONTROLLER_PORT, DECRYPTED, PLAINTEXT, hand_over, tcp_ports};
 use super::tls;
 use crate::epan::dissect::bytes::segment_of;
-use crate::epan::dissect::connections::sender_of;
+use crate::epan::dissect::connections::{Sender, sender_of};
 use crate::epan::dissect::queue;
 use crate::epan::program::preferences::{FileSettings, SETTINGS};
 use crate::epan::state::session::{frame_of, with_plugin};
@@ -36,9 +36,9 @@ pub(super) fn register() {
 /// Returns the length of a PROXY header at the start of a segment, and the protocol of the data after it. `port` is the one that
 /// has matched, if nothing else suggests Kafka.
 #[inline]
-fn classify(call: &Call, caller: &Caller, port: Option<u16>) -> (u32, SegmentProtocol) {
+fn classify(call: &Call, caller: &Caller, sender: Sender, port: Option<u16>) -> (u32, SegmentProtocol) {
     let Call { turn, packet, .. } = call;
-    let (sender, frame) = (sender_of(turn, *packet), frame_of(turn, *packet));
+    let frame = frame_of(turn, *packet);
     let result = with_plugin(turn, |plugin| {
         plugin.analysis.classify_segment(&IncomingSegment {
             segment: segment_of(call.bytes, caller.tcp.as_ref()),
@@ -57,11 +57,10 @@ fn classify(call: &Call, caller: &Caller, port: Option<u16>) -> (u32, SegmentPro
 }
 
 /// After the first request, the conversation stores the dissector, which is faster than checking each segment.
-fn claim_if_plaintext_kafka(call: &Call, caller: &Caller) {
+fn claim_if_plaintext_kafka(call: &Call, caller: &Caller, Sender { connection, .. }: Sender) {
     if !call.packet.is_first_pass() {
         return;
     }
-    let connection = sender_of(&call.turn, call.packet).connection;
     if with_plugin(&call.turn, |plugin| plugin.analysis.is_plaintext_kafka(connection)) == Some(true) {
         hand_over(call.packet, caller, call.packet.number(), *PLAINTEXT.get());
     }
@@ -89,9 +88,10 @@ pub(super) async fn dissect_tcp(call: &mut Call<'_>) -> Outcome {
     if port.is_none() && queue::may_queue(call) && queue::offer_segment(call, caller).await {
         return Ok(bytes.captured_length());
     }
-    match classify(call, caller, port) {
+    let sender = sender_of(&call.turn, packet);
+    match classify(call, caller, sender, port) {
         (_, SegmentProtocol::Other) => Ok(0),
-        (0, SegmentProtocol::Kafka) => dissect_segment(call, bytes, caller).await,
+        (0, SegmentProtocol::Kafka) => dissect_segment(call, bytes, caller, sender).await,
         // TLS gets the connection, and returns the decrypted data.
         (0, SegmentProtocol::Tls) => Ok(tls::dissect_records(call, bytes, caller, packet.number()).await),
         (header_length, protocol) => dissect_proxied(call, *caller, header_length, protocol).await,
@@ -115,12 +115,13 @@ async fn dissect_proxied(
             .await;
     }
     caller.tcp = caller.tcp.map(|tcp| tcp.moved_by(header_length as i32));
+    let sender = sender_of(&call.turn, call.packet);
     if protocol == SegmentProtocol::Tls {
         tls::dissect_records(call, payload, &caller, call.packet.number() + 1).await;
     } else {
-        dissect_segment(call, payload, &caller).await?;
+        dissect_segment(call, payload, &caller, sender).await?;
     }
-    claim_if_plaintext_kafka(call, &caller);
+    claim_if_plaintext_kafka(call, &caller, sender);
     Ok(call.bytes.captured_length())
 }
 
@@ -138,7 +139,8 @@ pub(super) async fn dissect_tls(call: &mut Call<'_>) -> Outcome {
         is_decrypted: true,
         ..call.caller_without_data()
     };
-    dissect_segment(call, bytes, &caller).await
+    let sender = sender_of(&call.turn, call.packet);
+    dissect_segment(call, bytes, &caller, sender).await
 }
 
 /// For a gate: dissects a segment of a connection that was found by its port, unless its content is something else.
@@ -146,12 +148,12 @@ pub(super) async fn dissect_by_port(call: &mut Call<'_>, port: Option<u16>) -> O
     if is_withholding(&call.turn) {
         return Ok(call.bytes.captured_length());
     }
-    let caller = &call.caller();
-    Ok(match classify(call, caller, port) {
+    let (caller, sender) = (&call.caller(), sender_of(&call.turn, call.packet));
+    Ok(match classify(call, caller, sender, port) {
         (_, SegmentProtocol::Other) => 0,
         (0, SegmentProtocol::Tls) => tls::dissect_records(call, call.bytes, caller, call.packet.number()).await,
         _ => {
-            claim_if_plaintext_kafka(call, caller);
+            claim_if_plaintext_kafka(call, caller, sender);
             PLAINTEXT.get().take_over(call).await
         }
     })

@@ -17,7 +17,7 @@ use crate::epan::program::protocol;
 use crate::epan::state::plugin::Plugin;
 use crate::epan::state::session::{frame_ref_of, with_plugin, with_session};
 use crate::epan::wrappers::{
-    Call, Conversation, Dissector, DissectorFunction, Exception, Outcome, PortTable, Registered, TcpState,
+    Address, Call, Conversation, Dissector, DissectorFunction, Exception, Outcome, PortTable, Registered, TcpState,
 };
 
 // The numbers of protocols in an IP header (IANA).
@@ -54,10 +54,10 @@ fn is_reported(call: &Call) -> bool {
 /// Splits a segment into its header and its payload. Returns `None` if the header is invalid or was not captured completely.
 #[inline]
 fn split_header<'p>(call: &Call<'p>) -> Option<(TcpHeader, Segment<'p>)> {
-    let [source, destination] = call.packet.addresses();
+    let [source, destination] = Address::ips(call.packet.addresses())?;
     let ip = IpHeader {
-        source: source.ip()?,
-        destination: destination.ip().filter(|_| source.kind == destination.kind)?,
+        source,
+        destination,
         id: call.ipv4_id(),
     };
     let segment = segment_of(call.bytes, None);

@@ -33,5 +33,5 @@ pub(super) fn register() {
 pub(super) fn on_file_opened(turn: &mut Turn) {
     window::on_file_opened(turn);
     marks::on_file_opened(turn);
-    objects::on_file_opened();
+    objects::on_file_opened(turn);
 }

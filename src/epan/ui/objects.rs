@@ -101,9 +101,10 @@ impl Listener for EndListener {
 }
 
 /// tshark starts its export before it opens the file. What was not read is reported even if no packet is tapped.
-pub(super) fn on_file_opened() {
+pub(super) fn on_file_opened(turn: &Turn) {
     static LISTENING: Once = Once::new();
     if is_exported_by_tshark() {
-        LISTENING.call_once(|| _ = taps::listen(TAP.get().name, EndListener, None).expect("the tap is registered"));
+        LISTENING
+            .call_once(|| _ = taps::listen(turn, TAP.get().name, EndListener, None).expect("the tap is registered"));
     }
 }

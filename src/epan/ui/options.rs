@@ -112,10 +112,10 @@ impl PrintedOption {
                     plugin.exports.start(export, arguments, plugin.paint.decoder.path())
                 });
                 result.ok_or(INTERNAL_ERROR.summary)??;
-                taps::listen(tap_name, ExportPrinter { name, export }, filter)?;
+                taps::listen(turn, tap_name, ExportPrinter { name, export }, filter)?;
             }
             Output::Report(tap) => {
-                taps::listen(tap_name, ReportPrinter { name, tap, arguments }, filter)?;
+                taps::listen(turn, tap_name, ReportPrinter { name, tap, arguments }, filter)?;
                 *PRINTS_REPORT.get(turn) = true;
             }
         }

@@ -91,7 +91,9 @@ fn report_text(turn: &Turn, is_rich: bool) -> Option<String> {
 
 fn set_text(turn: &Turn, text: String) {
     let shown = &mut STATE.get(turn).shown;
-    if let Some(window) = TextWindow::get(turn).filter(|_| shown.as_ref() != Some(&text)) {
+    if let Some(window) = TextWindow::get(turn)
+        && shown.as_ref() != Some(&text)
+    {
         window.set_text(shown.insert(text));
     }
 }
@@ -326,8 +328,8 @@ pub(super) fn open(turn: &mut Turn) {
     let mut state = STATE.get(turn);
     (state.is_rich, state.reported_frame) = (is_rich, 0);
     let subscriptions = [
-        taps::listen(tables::TAP.get().name, KafkaFrames, None),
-        taps::listen(c"frame", AllFrames, None),
+        taps::listen(turn, tables::TAP.get().name, KafkaFrames, None),
+        taps::listen(turn, c"frame", AllFrames, None),
     ];
     state.subscriptions = subscriptions
         .map(|result| result.expect("the tap is registered"))

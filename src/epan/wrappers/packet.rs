@@ -51,6 +51,15 @@ impl<'p> Address<'p> {
             _ => None,
         }
     }
+
+    /// Returns `None` unless both are of IPv4, or both of IPv6.
+    #[inline]
+    pub(crate) fn ips([first, second]: [Address; 2]) -> Option<[IpAddr; 2]> {
+        if first.kind != second.kind {
+            return None;
+        }
+        Some([first.ip()?, second.ip()?])
+    }
 }
 
 /// The packet that epan is dissecting.

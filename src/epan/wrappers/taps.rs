@@ -138,7 +138,12 @@ pub(super) const fn status(has_news: Option<bool>) -> sys::tap_packet_status {
 }
 
 /// Adds a listener to a tap. Fails with epan's message if there is no such tap, or if the display filter is invalid.
-pub(crate) fn listen<L: Listener>(tap: &CStr, listener: L, filter: Option<&str>) -> Result<Subscription, String> {
+pub(crate) fn listen<L: Listener>(
+    turn: &Turn,
+    tap: &CStr,
+    listener: L,
+    filter: Option<&str>,
+) -> Result<Subscription, String> {
     /// # Safety
     /// `listener` must point to an `L`.
     unsafe extern "C" fn reset<L: Listener>(listener: *mut c_void) {
@@ -168,7 +173,7 @@ pub(crate) fn listen<L: Listener>(tap: &CStr, listener: L, filter: Option<&str>)
         enter(|turn| unsafe { &*listener.cast::<L>() }.on_draw(turn));
     }
 
-    let listener = keep_until_shutdown(listener);
+    let listener = keep_until_shutdown(turn, listener);
     let filter = filter.map(c_string);
     // SAFETY: the listener outlives all taps, and epan copies the filter and catches its exceptions. The message is ours to free.
     unsafe {
@@ -192,12 +197,11 @@ pub(crate) fn listen<L: Listener>(tap: &CStr, listener: L, filter: Option<&str>)
 }
 
 /// Returns the address that identifies a listener. It may be running when it is removed, so it is not freed then.
-fn keep_until_shutdown<L: Listener>(listener: L) -> *mut c_void {
+fn keep_until_shutdown<L: Listener>(turn: &Turn, listener: L) -> *mut c_void {
     // Unlike a box, an `Rc` has an address of its own even for a type without a size.
     static LISTENERS: Global<Vec<Rc<dyn Any>>> = Global::new();
 
-    let turn = Turn::new();
-    let mut all = LISTENERS.get(&turn);
+    let mut all = LISTENERS.get(turn);
     if all.is_empty() {
         call_at(Moment::Shutdown, |turn| drop(LISTENERS.take(turn)));
     }
