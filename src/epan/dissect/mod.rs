@@ -7,11 +7,12 @@
 
 pub(super) mod bytes;
 pub(super) mod connections;
-mod needs;
+pub(super) mod needs;
 mod pdu;
 mod postdissector;
 pub(super) mod queue;
 pub(super) mod segment;
+pub(super) mod simple_frames;
 mod subdissectors;
 mod warnings;
 
@@ -26,5 +27,6 @@ pub(super) fn forget_file(turn: &Turn) {
     connections::forget_file(turn);
     pdu::forget_file(turn);
     postdissector::forget_file(turn);
+    simple_frames::forget_file(turn);
     Painting::release_memory(turn);
 }

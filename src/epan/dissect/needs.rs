@@ -1,5 +1,7 @@
 //! Finds out what somebody reads of a packet, and which records and which parts of the analysis that needs.
 
+use std::ffi::CStr;
+
 use kraft_diagnosis::AnalysisDepth;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::schema::generated;
@@ -14,7 +16,7 @@ use crate::epan::state::exports;
 use crate::epan::state::session::with_plugin;
 use crate::epan::ui::statistics::FOLLOW_TAP;
 use crate::epan::wrappers::taps::{self, TapId};
-use crate::epan::wrappers::{Call, HeaderField, Protocol, Registered, SeverityLevel, Tree, Turn};
+use crate::epan::wrappers::{Call, FieldSet, HeaderField, Protocol, Registered, SeverityLevel, Tree, Turn};
 
 /// The protocols and taps of others, some of which epan registers after all dissectors.
 pub(super) struct Readers {
@@ -48,6 +50,33 @@ pub(super) fn needs_whole_tree(call: &Call) -> bool {
             || *IS_ANY_TREE_VISIBLE.get_or_init(|| call.packet.is_any_tree_visible());
     }
     is_visible
+}
+
+/// Whether somebody may read an item that TCP adds to the tree, or what it passes to a tap.
+#[inline]
+pub(crate) fn is_tcp_read(call: &Call) -> bool {
+    const TAPS: [&CStr; 6] = [
+        c"tcp",
+        c"tcp_follow",
+        c"mptcp",
+        c"expert",
+        c"kraft_follow",
+        c"OSI layer 4",
+    ];
+    const OTHER_FIELDS: [&str; 4] = ["frame.protocols", "_ws.expert", "_ws.malformed", "text"];
+    static READERS: Registered<Option<(FieldSet, [TapId; TAPS.len()])>> = Registered::new();
+
+    let Some((fields, taps)) = READERS.get_or_init(|| {
+        // Each of TCP's options is a protocol of its own.
+        let protocols = HeaderField::of_protocols(Protocol::find(c"tcp")?, Protocol::find(c"mptcp")?);
+        let others = OTHER_FIELDS.into_iter().filter_map(HeaderField::by_name);
+        Some((protocols.chain(others).collect(), TAPS.map(TapId::find)))
+    }) else {
+        return true;
+    };
+    let is_in_tree = |tree: Tree| needs_whole_tree(call) || tree.needs_protocols() || fields.is_any_referenced();
+    call.tree.is_some_and(is_in_tree)
+        || (taps::is_dissection_required() && (taps::is_tree_required() || taps.iter().any(|tap| tap.has_listeners())))
 }
 
 /// What is needed of the PDUs in a segment. `is_delivery` says whether that was out of order.

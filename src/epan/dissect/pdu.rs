@@ -97,7 +97,7 @@ impl PduReader for SegmentReader<'_> {
 }
 
 /// What is left to do for a PDU after it is painted.
-pub(super) struct Remainder<'p> {
+struct Remainder<'p> {
     subcalls: Vec<QueuedCall<'p>>,
     /// The bytes that are needed, but were not captured.
     missing: Option<ByteRange>,
@@ -163,7 +163,7 @@ impl SegmentReader<'_> {
     }
 
     /// Decodes the next PDU, passes it to the taps, and paints it.
-    pub(super) fn decode_and_paint<'p>(&self, call: &Call<'p>, bytes: Buffer<'p>) -> Result<Remainder<'p>, Exception> {
+    fn decode_and_paint<'p>(&self, call: &Call<'p>, bytes: Buffer<'p>) -> Result<Remainder<'p>, Exception> {
         let Call { turn, packet, .. } = call;
         let (pass, ordinal) = (self.next_pass(), self.take_ordinal(turn));
         let mut pdu = Pdu {

@@ -8,7 +8,7 @@ use super::bytes::{is_one_pdu, segment_of};
 use super::connections::{Sender, connection_of_payload};
 use super::needs::{needs_of, skip_unused_analysis};
 use super::pdu::{SegmentReader, enter_frame, is_at_start_of_file};
-use super::{queue, warnings};
+use super::{queue, simple_frames, warnings};
 use crate::epan::paint::Needs;
 use crate::epan::program::preferences::preferences;
 use crate::epan::program::protocol::SHORT_NAME;
@@ -40,6 +40,7 @@ pub(crate) async fn dissect_messages<'p>(
     let Some(reader) = &begin_segment(call, sender) else {
         return Ok(());
     };
+    let is_direct = caller.is_direct && !*IS_DELIVERING.get(&call.turn);
     let split = with_plugin(&call.turn, |plugin| {
         split_segment(reader, &segment_of(bytes, caller.tcp.as_ref()), caller, plugin)
     });
@@ -55,12 +56,15 @@ pub(crate) async fn dissect_messages<'p>(
         return Ok(());
     }
 
-    if split.stray == 0 && call.tree.is_none() && is_one_pdu(bytes) {
-        // This spares most of the cost of TCP's loop: no byte is missing, and no record goes to a subdissector.
-        let Err(exception) = reader.decode_and_paint(call, bytes) else {
-            return Ok(());
-        };
-        return call.try_show(exception, bytes, None).await;
+    if split.stray == 0 && is_one_pdu(bytes) {
+        let is_whole_payload = is_direct && caller.tcp.is_some_and(|tcp| !tcp.is_reassembled());
+        if is_whole_payload && call.packet.is_first_pass() && reader.connection == sender.connection {
+            simple_frames::record(&call.turn, reader.frame.frame, bytes.length(), sender);
+        }
+        // TCP's loop would only add an item with the size.
+        if call.tree.is_none() {
+            return dissect_one_pdu(call, bytes, reader).await;
+        }
     }
     // Wireshark exports the bytes of each call of a dissector, so a long message is in such a file twice: its first segment, and
     // later all of it. TCP's loop skips an incomplete PDU if it may reassemble. One that the snap length has cut is never repeated.
@@ -74,6 +78,32 @@ pub(crate) async fn dissect_messages<'p>(
             .add_remark(SHORT_NAME, c"[First segment of a longer message]");
     }
     Ok(())
+}
+
+/// In a later pass: dissects the payload of one of the [`simple_frames`], in place of TCP.
+pub(crate) async fn dissect_simple_payload<'p>(
+    call: &mut Call<'p>,
+    bytes: Buffer<'p>,
+    sender: Sender,
+) -> Result<(), Exception> {
+    call.packet.set_current_protocol(SHORT_NAME);
+    match &begin_segment(call, sender) {
+        Some(reader) => dissect_one_pdu(call, bytes, reader).await,
+        None => Ok(()),
+    }
+}
+
+/// Does what TCP's loop does for bytes that are exactly one PDU, at a fraction of its cost.
+#[inline]
+async fn dissect_one_pdu<'p>(
+    call: &mut Call<'p>,
+    bytes: Buffer<'p>,
+    reader: &SegmentReader<'p>,
+) -> Result<(), Exception> {
+    match reader.dissect(call, bytes).await {
+        Ok(()) => Ok(()),
+        Err(exception) => call.try_show(exception, bytes, call.tree).await,
+    }
 }
 
 /// Returns `None` if an ICMP error quotes the segment, because its message would repeat the original.

@@ -70,14 +70,20 @@ pub(crate) fn has_second_pass() -> bool {
 /// Marks the fields that tshark prints with `-e` as referenced, which it does itself from version 4.4 on. Returns whether its
 /// options read nothing else of the tree than referenced fields.
 pub(crate) fn reference_printed_fields() -> bool {
-    /// Those that this plugin may add or have added.
+    /// Those that this plugin may add or have added, and those that need TCP's items.
     static FIELDS: Registered<Vec<HeaderField>> = Registered::new();
 
     let Some(options) = &*TSHARK else { return false };
     let fields = FIELDS.get_or_init(|| {
         let names = options.printed_fields.iter();
-        let own = names.filter(|name| matches!(name.split('.').next(), Some("kraft" | "kafka" | "json" | "_ws")));
-        own.filter_map(|name| HeaderField::by_name(name)).collect()
+        let matters = |name: &&String| {
+            let protocol = name.split('.').next();
+            *name == "frame.protocols" || matches!(protocol, Some("kraft" | "kafka" | "json" | "_ws" | "tcp" | "mptcp"))
+        };
+        names
+            .filter(matters)
+            .filter_map(|name| HeaderField::by_name(name))
+            .collect()
     });
     for field in fields {
         field.reference();

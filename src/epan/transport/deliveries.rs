@@ -91,8 +91,22 @@ pub(super) async fn call_tcp(call: &mut Call<'_>, owner: Dissector, disorder: Di
         Some((header, replaces_payload)) => dissect_reordered(call, owner, header, replaces_payload).await?,
         None => owner.take_over(call).await,
     };
-    // A frame that needs one with deliveries also needs the frames that have waited for that one.
+    add_indirect_dependencies(call);
+    Ok(accepted)
+}
+
+/// Whether the first pass has withheld the segment of a frame, or added deliveries to it.
+#[inline]
+pub(super) fn is_reordered(turn: &Turn, frame: u32) -> bool {
+    SEGMENTS.get(turn).contains_key(&frame)
+}
+
+/// A frame that needs one with deliveries also needs the frames that have waited for that one.
+pub(super) fn add_indirect_dependencies(call: &Call) {
     let segments = SEGMENTS.get(&call.turn);
+    if segments.is_empty() {
+        return;
+    }
     for frame in call
         .packet
         .unfollowed_dependencies()
@@ -103,7 +117,6 @@ pub(super) async fn call_tcp(call: &mut Call<'_>, owner: Dissector, disorder: Di
             delivery.add_dependencies(call.packet);
         }
     }
-    Ok(accepted)
 }
 
 /// Begins the record of a segment, or finds it in a later pass. Returns its ports and its sequence number, and whether its

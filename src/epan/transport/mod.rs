@@ -10,6 +10,7 @@ mod heuristics;
 mod networks;
 mod ports;
 mod reclaim;
+mod shortcut;
 mod tcp;
 mod tls;
 

@@ -114,6 +114,7 @@ async fn dissect_proxied(
             .dissect(call, call.bytes.start(header_length)?, &Data::Tcp(caller.tcp))
             .await;
     }
+    caller.is_direct = false;
     caller.tcp = caller.tcp.map(|tcp| tcp.moved_by(header_length as i32));
     let sender = sender_of(&call.turn, call.packet);
     if protocol == SegmentProtocol::Tls {

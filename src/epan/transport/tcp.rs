@@ -10,6 +10,7 @@ use kraft_protocol::util::FrameRef;
 
 use super::deliveries::{self, Disorder};
 use super::reclaim::reclaim;
+use super::shortcut::dissect_without_tcp;
 use crate::epan::dissect::bytes::segment_of;
 use crate::epan::dissect::connections::has_connection;
 use crate::epan::dissect::queue;
@@ -153,6 +154,9 @@ fn sequences_before_reset<'p>(call: &Call<'p>) -> Option<(TcpState<'p>, [u32; 2]
 
 async fn dissect_tcp(call: &mut Call<'_>) -> Outcome {
     let [Some(owner), ..] = *OWNERS.get() else { return Ok(0) };
+    if !call.packet.is_first_pass() && dissect_without_tcp(call).await? {
+        return Ok(call.bytes.captured_length());
+    }
     let disorder = if is_reported(call) { report_segment(call) } else { None };
     let before_reset = sequences_before_reset(call);
     let accepted = deliveries::call_tcp(call, owner, disorder.unwrap_or_default()).await?;

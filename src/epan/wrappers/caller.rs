@@ -11,6 +11,7 @@ use kraft_net::SeqRange;
 use super::packet::PacketInfo;
 use super::protocol::Protocol;
 use super::sys;
+use super::text::is_set;
 use super::turn::Registered;
 
 /// The protocol that has made a call.
@@ -38,6 +39,12 @@ impl TcpInfo {
         }
     }
 
+    /// Whether the payload was joined from several segments.
+    #[inline]
+    pub(crate) fn is_reassembled(&self) -> bool {
+        is_set(self.0.is_reassembled)
+    }
+
     /// The same for a payload that begins this many bytes later.
     pub(crate) const fn moved_by(mut self, bytes: i32) -> TcpInfo {
         self.0.seq = self.0.seq.wrapping_add_signed(bytes);
@@ -53,6 +60,8 @@ pub(crate) struct Caller {
     pub(crate) tcp: Option<TcpInfo>,
     /// Whether the bytes come from TLS, now or before they were exported.
     pub(crate) is_decrypted: bool,
+    /// Whether TCP has called for bytes of its own segments, and not for those of a proxy.
+    pub(crate) is_direct: bool,
 }
 
 impl Caller {
@@ -62,7 +71,7 @@ impl Caller {
     pub(super) unsafe fn of(packet: PacketInfo, data: *mut c_void) -> Caller {
         static PROTOCOLS: Registered<LowerProtocols> = Registered::new();
 
-        let mut layer = PROTOCOLS
+        let (mut layer, is_proxied) = PROTOCOLS
             .get_or_init(LowerProtocols::find)
             .calling_layer(packet.protocols());
         // TCP always passes its struct. Without one, a script is calling, such as a postdissector.
@@ -79,6 +88,7 @@ impl Caller {
             layer,
             tcp,
             is_decrypted: layer == CallingLayer::Tls,
+            is_direct: layer == CallingLayer::Tcp && tcp.is_some() && !is_proxied && !packet.is_behind_proxy_header(),
         }
     }
 }
@@ -105,10 +115,11 @@ impl LowerProtocols {
     }
 
     /// The last TCP, TLS or export, unless another protocol lies between that and the plugin. The `layers` of a frame, which
-    /// begin with the last, are no stack, so those of earlier calls in the same frame are still there.
+    /// begin with the last, are no stack, so those of earlier calls in the same frame are still there. Also returns whether
+    /// the protocol of a proxy lies between them.
     #[inline]
-    fn calling_layer(&self, layers: impl Iterator<Item = Protocol>) -> CallingLayer {
-        let mut is_direct = true;
+    fn calling_layer(&self, layers: impl Iterator<Item = Protocol>) -> (CallingLayer, bool) {
+        let (mut is_caller, mut is_proxied) = (true, false);
         for protocol in layers {
             let layer = match Some(protocol) {
                 other if other == self.tcp => CallingLayer::Tcp,
@@ -116,13 +127,14 @@ impl LowerProtocols {
                 other if other == self.export => CallingLayer::Export,
                 other => {
                     // The layers after our own are subdissectors of records, which have returned.
-                    is_direct = protocol == self.own || (is_direct && self.tunnels.contains(&other));
+                    is_proxied = protocol != self.own;
+                    is_caller = !is_proxied || (is_caller && self.tunnels.contains(&other));
                     continue;
                 }
             };
-            return if is_direct { layer } else { CallingLayer::Other };
+            return (if is_caller { layer } else { CallingLayer::Other }, is_proxied);
         }
-        CallingLayer::Other
+        (CallingLayer::Other, false)
     }
 }
 
@@ -140,7 +152,9 @@ mod tests {
             export: Some(export),
             tunnels: [None, None, Some(socks)],
         };
-        let caller = |layers: &[Protocol]| protocols.calling_layer(layers.iter().rev().copied());
+        let caller = |layers: &[Protocol]| protocols.calling_layer(layers.iter().rev().copied()).0;
+        let is_proxied = |layers: &[Protocol]| protocols.calling_layer(layers.iter().rev().copied()).1;
+        assert!(is_proxied(&[tcp, socks, own]) && !is_proxied(&[tcp, own, json]));
         assert_eq!(caller(&[tcp, own]), CallingLayer::Tcp);
         assert_eq!(caller(&[tcp, tls, own]), CallingLayer::Tls);
         assert_eq!(caller(&[export]), CallingLayer::Export);

@@ -29,6 +29,13 @@ impl HeaderField {
         HeaderField(unsafe { sys::proto_registrar_get_nth(protocol.0 as _) })
     }
 
+    /// The protocols, and the parts of protocols, that were registered from `first` to `last`.
+    pub(crate) fn of_protocols(first: Protocol, last: Protocol) -> impl Iterator<Item = HeaderField> {
+        // Fields and protocols are numbered together, in the order of their registration.
+        let all = (first.0..=last.0).map(|id| HeaderField::of_protocol(Protocol(id)));
+        all.filter(|field| field.info().parent < 0)
+    }
+
     /// All fields of a protocol.
     pub(crate) fn all_of(protocol: Protocol) -> impl Iterator<Item = HeaderField> {
         let mut cursor = ptr::null_mut();

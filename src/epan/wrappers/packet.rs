@@ -176,6 +176,13 @@ impl<'p> PacketInfo<'p> {
         [member!(self, srcport), member!(self, destport)]
     }
 
+    /// Sets those, as TCP does.
+    #[inline]
+    pub(crate) fn set_tcp_ports(self, [source, destination]: [u32; 2]) {
+        // SAFETY: the members are numbers.
+        unsafe { ((*self.raw).ptype, (*self.raw).srcport, (*self.raw).destport) = (sys::PT_TCP, source, destination) };
+    }
+
     /// The port or the number of the protocol by which a table has selected the current dissector.
     #[inline]
     pub(crate) fn matched_number(self) -> u32 {
