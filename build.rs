@@ -36,7 +36,7 @@ or run ./install.sh. (kraftshark alone does not need it: add --no-default-featur
     /// has to be called in C.
     const FUNCTIONS: &[&str] = &[
         "kraft_(try_.*|new_.*|register_plugin|run_steps|is_.*|file_offset|last_displayed_frame|.*_passed_filter)",
-        "kraft_(ipv4_id|severity_names|flush_stdout)",
+        "kraft_(depend_on|ipv4_id|severity_names|flush_stdout)",
         "g_(filename_to_uri|free|get_prgname|malloc0|ptr_array_free|strdup|strfreev|string_(new|free))",
         "wmem_(alloc|memdup|epan_scope|tree_(new|insert32|lookup32_le))",
         "wmem_list_(count|tail|frame_(prev|data)|remove_frame)",
@@ -46,7 +46,7 @@ or run ./install.sh. (kraftshark alone does not need it: add --no-default-featur
         "proto_(registrar_get_(nth|byname)|find_first_finfo|construct_match_selected_string)|find_protocol_by_id",
         "tree_expanded_set|expert_get_highest_severity|(try_val_to_str|str_to_val)|epan_dissect_(new|free)",
         "tvb_((captured|reported)_length|get_(ptr|ds_tvb)|raw_offset|new_child_real_data|set_fragment)|add_new_data_source",
-        "col_((get|set)_writable|get_text|add_str|append_sep_str|set_str)|p_(get|add)_proto_data|mark_frame_as_depended_upon",
+        "col_((get|set)_writable|get_text|add_str|append_sep_str|set_str)|p_(get|add)_proto_data",
         "(register|find)_dissector(_table|_add_dependency)?|create_dissector_handle|dtbl_entry_get_(initial_)?handle",
         "dissector_(add_(uint|uint_range_with_preference|for_decode_as)|get_(default_)?(uint|string)_handle)",
         "dissector_(is_uint_changed|table_foreach|handle_get_(dissector_name|protocol_(index|short_name)))",
@@ -54,7 +54,7 @@ or run ./install.sh. (kraftshark alone does not need it: add --no-default-featur
         "find_(or_create_)?conversation(_pinfo|_strat(_xtd)?)?|get_tcp_(conversation_data|stream_count)",
         "conversation_(new|(get|add)_proto_data|get_dissector|set_dissector_from_frame_number)",
         "prefs_(register_(protocol|(bool|uint|range|directory|filename)_preference)|find_(module|preference))",
-        "prefs_((get|set)_bool_value|get_range_value)|range_empty",
+        "prefs_((get|set)_bool_value|get_range_value|pref_is_default)|range_empty|uat_get_table_by_name",
         "register_tap|find_tap_id|(register|remove|have)_tap_listener|tap_queue_packet",
         "tap_listeners_require_dissection|union_of_tap_listener_flags",
         "register_follow_stream|get_follow_(by_name|(conv|index|address)_func)|tcp_port_to_display|follow_tvb_tap_listener",

@@ -18,5 +18,6 @@
 #include <epan/stat_tap_ui.h>
 #include <epan/stats_tree.h>
 #include <epan/tap.h>
+#include <epan/uat-int.h>
 #include <wsutil/report_message.h>
 #include <wsutil/wslog.h>

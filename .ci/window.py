@@ -443,11 +443,11 @@ class Window(unittest.TestCase):
         self.launch("--log-level", "info", "--log-file", "log", *arguments)
 
     def loads(self):
-        """For each first pass that has ended: the number of batched messages, that of batches, and whether there were errors."""
-        line = r"(\d+) messages were analyzed in (\d+) batches\..* Errors so far: (\w+)"
+        """For each first pass that has ended: the number of frames that were read ahead, that of runs, and whether there were errors."""
+        line = r"(\d+) frames were read ahead in (\d+) runs, .* Mispredictions: 0\. Errors so far: (\w+)"
         return re.findall(line, (self.home / "log").read_text())
 
-    def has_worker(self):
+    def has_runner(self):
         """Whether the plugin's second thread exists."""
         names = Path(f"/proc/{self.wireshark.pid}/task").glob("*/comm")
         return "kraft" in self.tool("cat", *names).split()
@@ -456,7 +456,7 @@ class Window(unittest.TestCase):
         """Opens a file that takes several seconds to load."""
         (self.home / "long.pcap").write_bytes(long_capture())
         self.launch_with_log("-r", "long.pcap")
-        self.until("the worker", self.has_worker)
+        self.until("the runner", self.has_runner)
 
     def quit(self, title):
         """Wireshark refuses to quit while it reads the packets for a window."""
@@ -475,11 +475,14 @@ class Window(unittest.TestCase):
         # The place of the Stop button in the status bar depends on the font, and on the version of Wireshark.
         for x in range(280, 460, 10):
             self.tool("xdotool", "mousemove", str(x), "789", "click", "1")
-        [(messages, _, _)] = self.until("the end of the load", self.loads)
-        self.assertLess(int(messages), 2 * EXCHANGES)
-        self.assertFalse(self.has_worker())
+        [(frames, _, _)] = self.until("the end of the load", self.loads)
+        self.assertLess(int(frames), 2 * EXCHANGES - 10)
+        self.assertFalse(self.has_runner())
         # A message box without a title says that packets were discarded.
         self.tool("xdotool", "sleep", "2", "mousemove", "720", "400", "click", "1", "key", "Return")
+        self.open_diagnosis("long.pcap")
+        self.assertRegex(self.copied("The reading was stopped after frame"), r"goes\s+up\s+to\s+frame\s+\d+")
+        self.press(TITLE, "Escape")
         self.press("long.pcap", "ctrl+r")
         self.until("the reload", lambda: self.loads()[1:])
         self.open_diagnosis("long.pcap")
@@ -493,7 +496,7 @@ class Window(unittest.TestCase):
         # Wireshark refuses all three while it reads.
         self.open_diagnosis("long.pcap")
         self.copied(TWO_BROKERS)
-        self.assertFalse(self.has_worker())
+        self.assertFalse(self.has_runner())
         self.quit("long.pcap")
 
     def test_it_survives_each_button_and_being_closed_during_a_retap(self):
@@ -509,21 +512,35 @@ class Window(unittest.TestCase):
         self.copied("Two brokers have node.id 1: host-1:19092")
         self.quit("long.pcap")
 
+    def test_a_click_and_a_new_filter_during_a_load_lose_no_frame(self):
+        self.start_long_load()
+        self.tool("xdotool", "mousemove", "100", "122", "click", "1")
+        self.press(WHILE_LOADING, "ctrl+slash")
+        self.tool("xdotool", "type", "kraft.error ")
+        self.tool("xdotool", "sleep", "0.3", "key", "Return")
+        [(frames, _, _)] = self.until("the end of the load", self.loads)
+        self.assertLess(int(frames), 2 * EXCHANGES - 10, "the load has ended before the keys")
+        rejections = [2 * EXCHANGES + frame for frame in DUPLICATE_EVIDENCE[3::2]]
+        self.until("the marks", lambda: self.marked("long.pcap") == rejections)
+        self.open_diagnosis("long.pcap")
+        self.assertNotIn("Not read", self.copied(TWO_BROKERS))
+        self.quit("long.pcap")
+
     def test_a_preference_is_changed_during_a_load(self):
         (self.home / ".config/wireshark/preferences").write_text("kraft.analyze: FALSE\n")
         self.start_long_load()
         self.press(WHILE_LOADING, "ctrl+shift+a")
         self.press("Configuration Profiles", "Up", "Return")
-        messages, _, _ = self.until("the end of the load", self.loads)[0]
-        self.assertLess(int(messages), 2 * EXCHANGES, "Wireshark starts again")
+        frames, _, _ = self.until("the end of the load", self.loads)[0]
+        self.assertLess(int(frames), 2 * EXCHANGES - 10, "Wireshark starts again")
         self.open_diagnosis("long.pcap")
         self.copied("kraft.analyze")
         self.quit("long.pcap")
 
-    def test_a_live_capture_goes_on_after_a_redissection_with_the_worker(self):
+    def test_a_live_capture_goes_on_after_a_redissection_that_was_read_ahead(self):
         capture = long_capture(exchanges=20_000)
         pipe = self.enterContext(open(self.home / "live", "r+b", buffering=0))
-        self.launch("-k", "-i", "./live", "-o", "gui.ask_unsaved:FALSE")
+        self.launch_with_log("-k", "-i", "./live", "-o", "gui.ask_unsaved:FALSE")
         rest = len((self.home / "duplicate.pcap").read_bytes()) - 12_000
         pipe.write(capture[:-rest])
         self.open_diagnosis("live")
@@ -533,24 +550,23 @@ class Window(unittest.TestCase):
         self.press("live", "shift")
         self.tool("xdotool", "mousemove", "100", "122", "click", "1")
         self.press("live", "Home", "ctrl+d")
-        self.until("the worker", self.has_worker)
+        time.sleep(3)
+        self.assertEqual(self.loads(), [], "neither a live capture nor one with an ignored packet is read ahead")
+        self.press("live", "ctrl+d")
+        [(frames, _, _)] = self.until("the redissection", self.loads)
+        self.assertGreater(int(frames), 39_000)
         pipe.write(capture[-rest:])
-        # Frames that arrive while the window opens would cause another redissection, which has no worker.
+        # Frames that arrive while the window opens would cause another redissection.
         time.sleep(3)
         self.open_diagnosis("live")
         self.copied(TWO_BROKERS)
-        self.assertTrue(self.has_worker())
+        self.assertFalse(self.has_runner())
         self.quit("live")
 
-    def test_a_file_is_loaded_in_batches_and_keeps_its_severity(self):
-        # The frames in the last megabyte are not batched, so this appends empty ones.
-        capture = self.home / "duplicate.pcap"
-        recorded = capture.read_bytes()
-        seconds, = struct.unpack_from("<I", recorded, 24)
-        capture.write_bytes(recorded + (struct.pack("<4I", seconds + 60, 0, 60_000, 60_000) + bytes(60_000)) * 20)
+    def test_a_file_is_read_ahead_and_keeps_its_severity(self):
         self.launch_with_log("-r", "duplicate.pcap")
-        [(messages, batches, has_errors)] = self.until("the end of the load", self.loads)
-        self.assertGreater(int(messages), 2 * int(batches))
+        [(frames, runs, has_errors)] = self.until("the end of the load", self.loads)
+        self.assertGreater(int(frames), 2 * int(runs))
         self.assertEqual(has_errors, "yes")
         self.press("duplicate.pcap", "ctrl+r")
         self.assertEqual(self.until("the reload", lambda: self.loads()[1:]), self.loads()[:1])

@@ -5,10 +5,11 @@
 //! ```text
 //! register.rs   calls the others when Wireshark loads the plugin, and opens or closes a file
 //! transport     finds the Kafka connections: ports, heuristics, and the gates in front of TCP, TLS and DNS
+//! ahead         reads the file before epan does, and records what to paint
 //! dissect       splits a segment into PDUs, and has each one decoded, counted and painted
 //! ui            the menu, the windows, the tables, the statistics, and the options of tshark
 //! paint         shows a decoded PDU as items, columns and expert items
-//! state         what lasts as long as the file: the analysis, and the queue in front of it
+//! state         what lasts as long as the file: the analysis, and the order of TCP's segments
 //! fields        the registered fields, and which of them are needed
 //! program       the protocol, its preferences, and what the command line asks for
 //! wrappers      safe types for those of epan. Only this folder may be `unsafe`
@@ -17,6 +18,8 @@
 //!
 //! `docs/development/wireshark-versions.md` lists the places that depend on epan's internals.
 
+#[forbid(unsafe_code)]
+mod ahead;
 #[forbid(unsafe_code)]
 mod dissect;
 #[forbid(unsafe_code)]

@@ -7,7 +7,7 @@ use super::program::{preferences, protocol, topics};
 use super::state::{session, start};
 use super::wrappers::program::{self, Moment, call_at, is_tshark};
 use super::wrappers::{Exception, Turn};
-use super::{dissect, transport, ui};
+use super::{ahead, dissect, transport, ui};
 
 pub(super) fn register_plugin() {
     program::register_plugin(register_protocol, register_handoff);
@@ -27,7 +27,6 @@ fn register_protocol(_: &mut Turn) -> Result<(), Exception> {
 /// Registers the ports and heuristics that lead to the dissector, when all protocols exist.
 fn register_handoff(_: &mut Turn) -> Result<(), Exception> {
     transport::register()?;
-    dissect::register();
     topics::offer_formats();
     ui::statistics::register_tree();
     call_at(Moment::FileOpened, on_file_opened);
@@ -58,26 +57,27 @@ fn on_file_opened(turn: &mut Turn) {
 }
 
 fn on_first_pass_done(turn: &mut Turn) {
+    ahead::stop(turn);
     ui::window::on_first_pass_done(turn);
-    dissect::queue::stop(turn);
     ui::marks::on_first_pass_done(turn);
 }
 
 fn on_file_closed(turn: &mut Turn) {
     ui::window::on_file_closed(turn);
-    dissect::queue::stop(turn);
+    ahead::stop(turn);
     session::close(turn, ui::marks::are_kept(turn));
     forget_file(turn);
 }
 
 /// Frees what refers to the frames and conversations of a file.
 fn forget_file(turn: &Turn) {
+    ahead::forget_file(turn);
     dissect::forget_file(turn);
     transport::forget_file(turn);
     preferences::forget_file(turn);
 }
 
 fn on_shutdown(turn: &mut Turn) {
-    dissect::queue::stop(turn);
+    ahead::stop(turn);
     ui::window::on_shutdown(turn);
 }

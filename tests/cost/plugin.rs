@@ -33,23 +33,26 @@ impl Measurement {
 const DISSECTOR: &str = "dissector_0";
 /// The functions that Wireshark calls.
 const ENTRY_POINTS: [&str; 3] = [DISSECTOR, "kraft_register_protocol", "kraft_register_handoff"];
+/// Makes that function decode and paint the PDUs itself.
+const DIRECT: &str = "-okraft.read_ahead:FALSE";
 /// The arguments of each run of tshark, with the measurements that are taken from it.
-const RUNS: [(&[&str], &[Measurement]); 3] = [
+const RUNS: [(&[&str], &[Measurement]); 4] = [
     // One line for each packet.
-    (&[], &[Measurement::dissection("summary"), CONNECTION, START]),
+    (&[DIRECT], &[Measurement::dissection("summary"), CONNECTION, START]),
+    // The same from the steps that were recorded ahead.
+    (&[], &[Measurement::dissection("replay")]),
     // Wireshark 4.0 builds the whole tree for one field.
     (
-        &["-T", "fields", "-e", "kraft.broker_id"],
+        &[DIRECT, "-T", "fields", "-e", "kraft.broker_id"],
         &[Measurement::dissection("fields")],
     ),
     // A filter that finds nothing.
     (
-        &["-2", "-Y", "kraft.broker_id == -5"],
+        &[DIRECT, "-2", "-Y", "kraft.broker_id == -5"],
         &[Measurement::dissection("filter")],
     ),
 ];
-/// Finding the connection of a message, once to classify it and once to decode it. Looking it up in epan each
-/// time would cost more.
+/// Finding the connection of a message. Looking it up in epan each time would cost more.
 const CONNECTION: Measurement = Measurement {
     name: "connection",
     functions: &["connections::sender_of"],

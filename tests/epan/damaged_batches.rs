@@ -13,6 +13,7 @@ use kraft_protocol::util::Direction;
 use kraft_testing::corpus::bundled;
 use kraft_testing::damage::damaged;
 use kraft_testing::dissection::{DissectedPdu, pdus_of};
+use kraft_testing::extracts::{BothExtracts, producer_with_all_codecs};
 use kraft_testing::random::Random;
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
@@ -183,4 +184,24 @@ fn segment((client, server): (u16, SocketAddr), to_server: bool, next: [u32; 2],
         .write(&mut packet, payload)
         .expect("writing to a Vec cannot fail");
     packet
+}
+
+#[test]
+fn the_built_in_dissector_reads_redacted_batches_in_each_codec() {
+    let extracts = BothExtracts::of(&producer_with_all_codecs());
+    let [redacted, copied] = [("redacted", extracts.redacted), ("copied", extracts.copied)].map(|(name, bytes)| {
+        let file = tshark().write(&format!("codecs-{name}.pcapng"), &bytes);
+        let options = [
+            "-Ykafka.api_version == 7",
+            "--disable-protocol",
+            "kraft",
+            "-Tfields",
+            "-ekafka.message_key",
+            "-e_ws.malformed",
+        ];
+        tshark().run(&[&["-r", &file], &options[..]].concat())
+    });
+    // The key `key`, and its replacement. That dissector misreads old messages, so only batches count.
+    assert!(copied.matches("6b6579").count() > 600);
+    assert!(redacted == copied.replace("6b6579", "2a2a2a"));
 }

@@ -1,7 +1,7 @@
 //! Tests of the plugin in a real tshark.
 
+mod ahead;
 mod avro;
-mod batches;
 mod byte_account;
 mod callers;
 mod connect;
@@ -48,6 +48,7 @@ mod resets;
 mod saved_packets;
 mod secrets;
 mod short_names;
+mod shortcut;
 mod sidecars;
 mod statistics;
 mod tables;

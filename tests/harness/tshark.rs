@@ -17,6 +17,9 @@ const NOBODY: &str = "65534";
 const NO_TSHARK: &str = "tshark cannot be run. Install it: ./install.sh, or the package tshark (wireshark-cli)";
 const NO_SHARKD: &str = "sharkd cannot be run. Install it: ./install.sh --test, or the package wireshark-common";
 
+/// A part of the warning that a frame differs from what was read ahead.
+pub(crate) const MISPREDICTION: &str = "is not what the KRaft plugin had read ahead";
+
 /// The prefix of a home folder's name. The process id and the name of the instance follow.
 const HOME_PREFIX: &str = "kraft-tshark-";
 
@@ -187,9 +190,27 @@ impl Tshark {
         )
     }
 
-    fn try_run_under(&self, program: &[&str], arguments: &[&str]) -> Output {
-        let mut command = self.with_home(&[program, &["tshark"], arguments].concat());
-        command.output().unwrap_or_else(|error| panic!("{NO_TSHARK} ({error})"))
+    /// Like [`Self::output_under`], without checking the exit status.
+    ///
+    /// # Panics
+    /// If a frame differs from what the plugin has read ahead.
+    pub(crate) fn try_run_under(&self, program: &[&str], arguments: &[&str]) -> Output {
+        let mut command = self.command(program, arguments);
+        let output = command.output().unwrap_or_else(|error| panic!("{NO_TSHARK} ({error})"));
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(!errors.contains(MISPREDICTION), "{arguments:?}: {errors}");
+        output
+    }
+
+    /// Like [`Self::output_under`], for the only run in which a misprediction is no failure.
+    pub(crate) fn output_with_misprediction(&self, program: &[&str], arguments: &[&str]) -> (String, String) {
+        let output = self.command(program, arguments).output();
+        stdout_and_stderr(output.expect(NO_TSHARK), arguments)
+    }
+
+    /// The command that runs tshark under a program, which may be empty.
+    pub(crate) fn command(&self, program: &[&str], arguments: &[&str]) -> Command {
+        self.with_home(&[program, &["tshark"], arguments].concat())
     }
 
     /// The maximum resident set size of tshark with these arguments, in KiB.

@@ -10,7 +10,7 @@ use super::files::without_tests;
 use super::imports::{Import, ModulePath, imports_of_crate, imports_of_files};
 
 /// The layers of `src/epan`, from the lowest.
-const PLUGIN_LAYERS: [&str; 9] = [
+const PLUGIN_LAYERS: [&str; 10] = [
     "wrappers",
     "program",
     "fields",
@@ -18,6 +18,7 @@ const PLUGIN_LAYERS: [&str; 9] = [
     "paint",
     "ui",
     "dissect",
+    "ahead",
     "transport",
     "register",
 ];

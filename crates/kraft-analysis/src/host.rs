@@ -94,6 +94,17 @@ impl Analysis {
         *skipped = skipped.saturating_sub(length);
     }
 
+    /// Records the last frame that Wireshark has read, in case the analysis has seen later ones.
+    pub fn on_stop(&mut self, frame: u32) {
+        let coverage = &mut self.state.capture.coverage;
+        coverage.stopped_at = (frame < coverage.frames).then_some(frame);
+    }
+
+    /// Records that Wireshark has found something else in this frame than the analysis has got.
+    pub const fn on_misprediction(&mut self, frame: u32) {
+        self.state.capture.coverage.mispredicted_frame = Some(frame);
+    }
+
     /// Starts a frame with Kafka in the first pass.
     #[inline]
     pub fn begin_frame(&mut self) {

@@ -25,7 +25,6 @@ mod generated;
 mod host;
 mod info;
 mod options;
-mod queue;
 mod read;
 mod segment;
 mod snapshot;
@@ -39,7 +38,6 @@ pub use generated::{AnnotatedPdu, FieldSink, REPEATED_FIELDS, Visibility, topic_
 pub use info::{write_info, write_info_line};
 pub use kraft_state::pdu::{Dissection, Pass, Pdu};
 pub use options::{AnalysisOptions, AnalysisScope};
-pub use queue::{Batch, Queue, QueuedInput, QueuedPayload};
 
 use std::net::IpAddr;
 

@@ -367,7 +367,7 @@ impl Framer {
     }
 
     /// Processes the next segment if its size prefixes alone decide where its PDUs are, whatever the messages before it
-    /// contain. Otherwise, returns false and changes nothing. The queue calls this on a copy, to learn what the analysis will do.
+    /// contain. Otherwise, returns false and changes nothing. The plugin calls this on a copy, to learn what the analysis will do.
     pub fn advance_in_sync(&mut self, segment: &Segment) -> bool {
         let Some(range) = segment.sequence else { return false };
         let starts_with_pdu = self.state == FramingState::InSync

@@ -82,6 +82,11 @@ impl Ports {
     }
 }
 
+/// Whether Kafka's sample configurations have `port`.
+pub const fn is_default_port(port: u16) -> bool {
+    matches!(port, DEFAULT_BROKER_PORT | DEFAULT_CONTROLLER_PORT)
+}
+
 /// Whether controllers often use `port`. Kafka's samples have 9093, and people who need more ports take 9094, 19093,
 /// 9193 and the like. 9093 itself is excluded, because the user can configure whether it is a controller port.
 pub const fn is_common_controller_port(port: u16) -> bool {

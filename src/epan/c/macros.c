@@ -41,6 +41,22 @@ kraft_clear_passed_filter(frame_data *frame)
     frame->passed_dfilter = 0;
 }
 
+bool
+kraft_is_time_shifted(const frame_data *frame)
+{
+    return frame->shift_offset.secs != 0 || frame->shift_offset.nsecs != 0;
+}
+
+void
+kraft_depend_on(packet_info *pinfo, guint32 frame)
+{
+#if KRAFT_WIRESHARK >= 402
+    mark_frame_as_depended_upon(pinfo->fd, frame);
+#else
+    mark_frame_as_depended_upon(pinfo, frame);
+#endif
+}
+
 /* `ip` is what an IP dissector passes to the protocol above it. Returns 0 for IPv6 and for NULL. */
 guint16
 kraft_ipv4_id(void *ip)

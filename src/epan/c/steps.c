@@ -1,14 +1,16 @@
 /* Carries out the steps that the painter has written. epan copies all texts and bytes, except for the name of the protocol. */
 #include "ffi.h"
 
+#include <string.h>
+
 #include <epan/exceptions.h>
 
 /* The copy is valid as long as the packet. */
 static tvbuff_t *
-add_data_source(const kraft_step *step, tvbuff_t *parent, packet_info *pinfo)
+add_data_source(const kraft_step *step, const void *data, tvbuff_t *parent, packet_info *pinfo)
 {
     const guint32 length = step->data_length;
-    const guint8 *copy = wmem_memdup(pinfo->pool, length ? step->data : "", length ? length : 1);
+    const guint8 *copy = wmem_memdup(pinfo->pool, length ? data : "", length ? length : 1);
     tvbuff_t *tvb = tvb_new_child_real_data(parent, copy, length, length);
 
     add_new_data_source(pinfo, tvb, step->value.name);
@@ -17,10 +19,10 @@ add_data_source(const kraft_step *step, tvbuff_t *parent, packet_info *pinfo)
 
 /* Returns the new item or buffer, if the step makes one. */
 static inline void *
-run_step(const kraft_step *step, proto_item *item, tvbuff_t *tvb, packet_info *pinfo)
+run_step(const kraft_step *step, const void *data, proto_item *item, tvbuff_t *tvb, packet_info *pinfo)
 {
     const int id = step->id, start = step->start, length = step->length;
-    const char *text = step->data;
+    const char *text = data;
 
     switch (step->kind) {
     case KRAFT_ADD_ITEM:
@@ -35,12 +37,13 @@ run_step(const kraft_step *step, proto_item *item, tvbuff_t *tvb, packet_info *p
         return proto_tree_add_double(item, id, tvb, start, length, step->value.real);
     case KRAFT_ADD_BOOLEAN:
         return proto_tree_add_boolean(item, id, tvb, start, length, (guint8)step->value.integer);
+    /* The data is not aligned. */
     case KRAFT_ADD_TIME:
-        return proto_tree_add_time(item, id, tvb, start, length, step->data);
+        return proto_tree_add_time(item, id, tvb, start, length, memcpy(&(nstime_t){ 0 }, data, sizeof(nstime_t)));
     case KRAFT_ADD_GUID:
-        return proto_tree_add_guid(item, id, tvb, start, length, step->data);
+        return proto_tree_add_guid(item, id, tvb, start, length, memcpy(&(e_guid_t){ 0 }, data, sizeof(e_guid_t)));
     case KRAFT_ADD_BYTES:
-        return proto_tree_add_bytes_with_length(item, id, tvb, start, length, step->data, step->data_length);
+        return proto_tree_add_bytes_with_length(item, id, tvb, start, length, data, step->data_length);
     case KRAFT_ADD_STRING:
         return proto_tree_add_string(item, id, tvb, start, length, text);
     case KRAFT_ADD_LABEL:
@@ -80,7 +83,7 @@ run_step(const kraft_step *step, proto_item *item, tvbuff_t *tvb, packet_info *p
         break;
 
     case KRAFT_ADD_DATA_SOURCE:
-        return add_data_source(step, tvb, pinfo);
+        return add_data_source(step, data, tvb, pinfo);
     case KRAFT_TAKE_SUBSET:
         return tvb_new_subset_length(tvb, start, length);
 
@@ -96,20 +99,25 @@ run_step(const kraft_step *step, proto_item *item, tvbuff_t *tvb, packet_info *p
     case KRAFT_PREPEND_INFO:
         col_prepend_fstr(pinfo->cinfo, COL_INFO, "%s", text);
         break;
+
+    case KRAFT_DEPEND_ON:
+        kraft_depend_on(pinfo, (guint32)step->value.integer);
+        break;
     }
     return NULL;
 }
 
 /* In the function with setjmp, the compiler would keep no variable in a register. */
 [[gnu::noinline]] static void
-run_steps(const kraft_step *steps, size_t count, void **results, packet_info *pinfo)
+run_steps(const kraft_step *steps, size_t count, const char *data, void **results, packet_info *pinfo)
 {
     for (const kraft_step *step = steps; step < steps + count; step++)
-        results[step->result] = run_step(step, results[step->item], results[step->tvb], pinfo);
+        results[step->result] = run_step(step, data + step->data_start, results[step->item], results[step->tvb], pinfo);
 }
 
 void
-kraft_run_steps(const kraft_step *steps, size_t count, void **results, packet_info *pinfo, kraft_exception *caught)
+kraft_run_steps(const kraft_step *steps, size_t count, const void *data, void **results, packet_info *pinfo,
+    kraft_exception *caught)
 {
-    KRAFT_CATCHING(run_steps(steps, count, results, pinfo), *caught);
+    KRAFT_CATCHING(run_steps(steps, count, data, results, pinfo), *caught);
 }

@@ -19,7 +19,7 @@ pub(crate) fn segment_of<'p>(bytes: Buffer<'p>, tcp: Option<&TcpInfo>) -> Segmen
 
 /// Whether a segment is exactly one PDU, and was captured completely. Most are.
 #[inline]
-pub(super) fn is_one_pdu(bytes: Buffer) -> bool {
+pub(crate) fn is_one_pdu(bytes: Buffer) -> bool {
     let size_prefix = bytes.captured().first_chunk().map(|prefix| u32::from_be_bytes(*prefix));
     bytes.is_whole() && size_prefix.is_some_and(|size| size == bytes.length() - SIZE_PREFIX_LENGTH)
 }

@@ -7,15 +7,9 @@ use kraft_protocol::util::ConnectionId;
 use smallvec::SmallVec;
 
 use crate::epan::program::protocol;
+use crate::epan::state::flows::Sender;
 use crate::epan::state::session::with_plugin;
 use crate::epan::wrappers::{Address, Conversation, Global, PacketInfo, Turn, tcp_stream_count};
-
-/// A connection, and the side of it that has sent a packet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Sender {
-    pub(crate) connection: ConnectionId,
-    pub(crate) side: Side,
-}
 
 /// The connection of a conversation. Each half of a redirected connection is a conversation of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -136,12 +130,14 @@ fn look_up(turn: &Turn, packet: PacketInfo) -> ConnectionRef {
     *notes.connection.get_or_insert_with(|| {
         protocol::enable_postdissector();
         let route = route_of(packet);
-        let connection = with_plugin(turn, |plugin| ConnectionRef {
-            is_reversed: plugin
-                .analysis
-                .tracked_route(&route)
-                .is_some_and(|tracked| tracked.sender != route.sender),
-            id: plugin.analysis.add_connection(&route),
+        let connection = with_plugin(turn, |plugin| {
+            // The conversation may outlast the stream that the analysis sees.
+            plugin.flows.doubt_current(plugin.analysis.state());
+            let tracked = plugin.analysis.tracked_route(&route);
+            ConnectionRef {
+                is_reversed: tracked.is_some_and(|tracked| tracked.sender != route.sender),
+                id: plugin.analysis.add_connection(&route),
+            }
         });
         // After a panic, each message on this conversation is one on which the plugin fails.
         connection.unwrap_or(ConnectionRef {

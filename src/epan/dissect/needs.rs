@@ -6,7 +6,6 @@ use kraft_diagnosis::AnalysisDepth;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::schema::generated;
 
-use crate::epan::fields::aliases::referenced_aliases;
 use crate::epan::fields::registry;
 use crate::epan::paint::Needs;
 use crate::epan::program::demand::{self, TSHARK};
@@ -16,20 +15,20 @@ use crate::epan::state::exports;
 use crate::epan::state::session::with_plugin;
 use crate::epan::ui::statistics::FOLLOW_TAP;
 use crate::epan::wrappers::taps::{self, TapId};
-use crate::epan::wrappers::{Call, FieldSet, HeaderField, Protocol, Registered, SeverityLevel, Tree, Turn};
+use crate::epan::wrappers::{Call, FieldSet, HeaderField, PacketInfo, Protocol, Registered, SeverityLevel, Tree, Turn};
 
 /// The protocols and taps of others, some of which epan registers after all dissectors.
-pub(super) struct Readers {
+pub(crate) struct Readers {
     own: HeaderField,
     /// Wireshark's built-in Kafka dissector.
     pub(super) builtin: Option<(Protocol, HeaderField)>,
     /// The protocols of the fields that epan adds to expert items: `_ws.expert` to all, and `_ws.malformed` to that group.
     of_experts: [Option<HeaderField>; 2],
-    pub(super) expert_tap: TapId,
+    pub(crate) expert_tap: TapId,
 }
 
 #[inline]
-pub(super) fn readers() -> &'static Readers {
+pub(crate) fn readers() -> &'static Readers {
     static READERS: Registered<Readers> = Registered::new();
     READERS.get_or_init(|| Readers {
         own: HeaderField::of_protocol(Protocol::own()),
@@ -41,7 +40,7 @@ pub(super) fn readers() -> &'static Readers {
 
 /// Whether all items are needed with their labels. Before 4.4, tshark makes the whole tree visible for `-T fields`, instead of
 /// marking the fields that it prints. A tap or a script may rely on that.
-pub(super) fn needs_whole_tree(call: &Call) -> bool {
+pub(crate) fn needs_whole_tree(call: &Call) -> bool {
     static IS_ANY_TREE_VISIBLE: Registered<bool> = Registered::new();
 
     let is_visible = call.tree.is_some_and(Tree::is_visible);
@@ -79,21 +78,27 @@ pub(crate) fn is_tcp_read(call: &Call) -> bool {
         || (taps::is_dissection_required() && (taps::is_tree_required() || taps.iter().any(|tap| tap.has_listeners())))
 }
 
+/// The severity that an expert item has to exceed to change what is shown. Wireshark's main window shows the highest one in the
+/// file, and a column the highest of each packet.
+#[inline]
+pub(crate) fn shown_severity(packet: PacketInfo) -> SeverityLevel {
+    if packet.has_expert_column() {
+        SeverityLevel::default()
+    } else {
+        SeverityLevel::highest_in_file()
+    }
+}
+
 /// What is needed of the PDUs in a segment. `is_delivery` says whether that was out of order.
 #[inline]
-pub(super) fn needs_of(call: &Call, is_delivery: bool) -> Needs {
+pub(crate) fn needs_of(call: &Call, is_delivery: bool) -> Needs {
     let readers = readers();
     let has_expert_column = call.packet.has_expert_column();
     let mut needs = Needs {
         columns: call.packet.has_writable_info(),
         experts: readers.expert_tap.has_listeners(),
         all_faults: has_expert_column,
-        // Wireshark's main window shows the highest severity in the file. A column shows the highest of each packet.
-        severity: if has_expert_column {
-            SeverityLevel::default()
-        } else {
-            SeverityLevel::highest_in_file()
-        },
+        severity: shown_severity(call.packet),
         ..Needs::default()
     };
     if call.tree.is_some() {
@@ -107,7 +112,7 @@ pub(super) fn needs_of(call: &Call, is_delivery: bool) -> Needs {
         needs.experts |= needs.whole_tree || needs_expert_fields;
         needs.all_faults |= needs_expert_fields;
         needs.subdissectors = topics::has_subdissectors(&call.turn);
-        needs.json = topics::json_if_needed(needs.whole_tree);
+        (needs.json, needs.json_fields) = topics::json_if_needed(needs.whole_tree);
         needs.payloads = needs.subdissectors || needs.json.is_some() || registry().is_datum_referenced();
         // A user who has disabled the built-in dissector wants none of its fields.
         needs.builtin_fields = readers
@@ -135,7 +140,7 @@ pub(super) fn needs_of(call: &Call, is_delivery: bool) -> Needs {
 /// The records of coordinators share fields such as `kraft.group_id` with many messages. These records are decoded for any
 /// filter, so that a filter on such a field does not require decoding the records of all other topics.
 #[inline]
-pub(super) fn wanted_records(needs: &Needs) -> fn() -> RecordsWanted {
+pub(crate) fn wanted_records(needs: &Needs) -> fn() -> RecordsWanted {
     fn for_filter(needs_faults: bool) -> RecordsWanted {
         if registry().is_record_field_referenced() {
             return RecordsWanted::All;
@@ -150,8 +155,13 @@ pub(super) fn wanted_records(needs: &Needs) -> fn() -> RecordsWanted {
     }
 
     let shows_records = needs.whole_tree || needs.transcript || needs.payloads || needs.all_faults;
-    let has_record_alias =
-        || needs.builtin_fields && referenced_aliases(true).iter().any(|alias| alias.needs_records());
+    let has_record_alias = || {
+        needs.builtin_fields
+            && registry()
+                .referenced_aliases(true)
+                .iter()
+                .any(|alias| alias.needs_records())
+    };
     match (needs.fields, needs.experts) {
         _ if shows_records || exports::needs_all_records() || has_record_alias() => || RecordsWanted::All,
         (true, true) => || for_filter(true),

@@ -178,9 +178,8 @@ impl SegmentReader<'_> {
         };
         let missing = with_plugin(turn, |plugin| {
             plugin.dissection = None;
-            panic_for_test(pdu.captured, b"panic everywhere");
             pdu.sender = self.sender_of(pdu.captured, pass, plugin);
-            decode(&pdu, pass, *packet, plugin)
+            decode(&pdu, pass, || packet.last_displayed_frame(), plugin)
         });
 
         // Painting may throw an exception, so the PDU is counted first.
@@ -200,12 +199,10 @@ impl SegmentReader<'_> {
                 ordinal,
                 captured_length: bytes.captured_length(),
             };
-            if with_plugin(turn, |plugin| paint_pdu(&packet, &pdu, call.tree.is_some(), plugin))
-                .flatten()
-                .is_none()
-            {
-                catch_panic(|| paint::paint_failure(&packet));
-            }
+            with_plugin(turn, |plugin| {
+                paint_pdu(&packet, &pdu, call.tree.is_some(), plugin);
+                plugin.paint.warnings.print();
+            });
         })?;
         Ok(Remainder {
             subcalls,
@@ -216,13 +213,19 @@ impl SegmentReader<'_> {
 
 /// Stores the tape and the dissection of a PDU in `plugin`. Returns the bytes that are needed, but were not captured.
 #[inline]
-fn decode(pdu: &Pdu, pass: Pass, packet: PacketInfo, plugin: &mut Plugin) -> Option<ByteRange> {
+pub(crate) fn decode(
+    pdu: &Pdu,
+    pass: Pass,
+    last_displayed: impl Fn() -> u32,
+    plugin: &mut Plugin,
+) -> Option<ByteRange> {
+    panic_for_test(pdu.captured, b"panic everywhere");
     if pass == Pass::First {
         plugin.frames.mark_kafka();
     }
     plugin.dissect(pdu, pass);
     plugin.dissection.as_ref()?;
-    warnings::of_missing_fields(pdu, pass, packet, plugin);
+    warnings::of_missing_fields(pdu, pass, last_displayed, plugin);
     match plugin.tape.stop()? {
         DecodeStop {
             at,
@@ -251,20 +254,24 @@ fn feed_tables(turn: &Turn, packet: PacketInfo, pdu: &Pdu, ordinal: u32) {
     }
 }
 
-/// Paints the PDU that was dissected last. Returns `None` if the plugin has failed on it.
+/// Paints the PDU that was dissected last, or else that the plugin has failed on it.
 #[inline]
-fn paint_pdu(packet: &Packet, pdu: &Pdu, has_tree: bool, plugin: &mut Plugin) -> Option<()> {
-    let dissection = plugin.dissection.as_ref()?;
-    // Without a tree, no filter selects the packet.
-    if plugin.has_later_passes && has_tree {
-        for frame in plugin.request_frames.needed_by(dissection) {
-            if let Some(shown) = plugin.frames.shown(*frame) {
-                packet.painting.packet.depend_on(shown);
+pub(crate) fn paint_pdu(packet: &Packet, pdu: &Pdu, has_tree: bool, plugin: &mut Plugin) {
+    let painted = catch_panic(|| {
+        let dissection = plugin.dissection.as_ref()?;
+        // Without a tree, no filter selects the packet.
+        if plugin.has_later_passes && has_tree {
+            let frames = plugin.request_frames.needed_by(dissection).iter();
+            for shown in frames.filter_map(|frame| plugin.frames.shown(*frame)) {
+                packet.painting.depend_on(shown);
             }
         }
+        let annotated = plugin.analysis.annotate(dissection, pdu, &plugin.tape);
+        paint::paint(packet, &annotated, &plugin.frames, &mut plugin.paint);
+        panic_for_test(pdu.captured, b"panic in paint");
+        Some(())
+    });
+    if painted.flatten().is_none() {
+        catch_panic(|| paint::paint_failure(packet));
     }
-    let annotated = plugin.analysis.annotate(dissection, pdu, &plugin.tape);
-    paint::paint(packet, &annotated, &plugin.frames, &mut plugin.paint);
-    panic_for_test(pdu.captured, b"panic in paint");
-    Some(())
 }

@@ -5,13 +5,14 @@ use kraft_net::Segment;
 use kraft_protocol::util::FrameRef;
 
 use super::bytes::{is_one_pdu, segment_of};
-use super::connections::{Sender, connection_of_payload};
+use super::connections::connection_of_payload;
 use super::needs::{needs_of, skip_unused_analysis};
 use super::pdu::{SegmentReader, enter_frame, is_at_start_of_file};
-use super::{queue, simple_frames, warnings};
+use super::{simple_frames, warnings};
 use crate::epan::paint::Needs;
 use crate::epan::program::preferences::preferences;
 use crate::epan::program::protocol::SHORT_NAME;
+use crate::epan::state::flows::Sender;
 use crate::epan::state::plugin::Plugin;
 use crate::epan::state::session::{frame_ref_of, with_plugin};
 use crate::epan::wrappers::{Buffer, Call, Caller, CallingLayer, Exception, Global};
@@ -20,7 +21,7 @@ use crate::epan::wrappers::{Buffer, Call, Caller, CallingLayer, Exception, Globa
 pub(crate) static IS_DELIVERING: Global<bool> = Global::new();
 
 /// How a segment is split into PDUs.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 struct Split {
     /// The number of bytes before the first PDU that starts in the segment.
     stray: u32,
@@ -42,7 +43,16 @@ pub(crate) async fn dissect_messages<'p>(
     };
     let is_direct = caller.is_direct && !*IS_DELIVERING.get(&call.turn);
     let split = with_plugin(&call.turn, |plugin| {
-        split_segment(reader, &segment_of(bytes, caller.tcp.as_ref()), caller, plugin)
+        let segment = &segment_of(bytes, caller.tcp.as_ref());
+        let split = split_segment(reader, segment, caller, plugin);
+        if call.packet.is_first_pass() {
+            // The first request does not yet make TCP call the dissector without asking a gate.
+            let is_claimed = is_direct && plugin.analysis.is_plaintext_kafka(reader.connection);
+            plugin
+                .flows
+                .learn(sender, segment, is_claimed && split == Some(Split::default()));
+        }
+        split
     });
     let Some(split) = split.unwrap_or(Some(Split::default())) else {
         call.packet.set_reassembly_start(0);
@@ -149,7 +159,6 @@ fn begin_segment<'p>(call: &mut Call<'p>, Sender { mut connection, side }: Sende
 fn on_first_segment(call: &Call, needs: &Needs) {
     skip_unused_analysis(&call.turn, needs, call.packet.has_columns());
     warnings::of_builtin_details();
-    queue::start(&call.turn);
 }
 
 /// Later passes use what the first one has recorded. Returns `None` if nothing is to be shown before the next segment is added.

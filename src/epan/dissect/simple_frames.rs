@@ -3,8 +3,8 @@
 use kraft_net::Side;
 use kraft_protocol::util::ConnectionId;
 
-use super::connections::Sender;
 use crate::epan::program::demand::has_later_passes;
+use crate::epan::state::flows::Sender;
 use crate::epan::wrappers::{Global, Turn};
 
 #[derive(Clone, Copy)]

@@ -3,7 +3,7 @@
 use crate::epan::wrappers::{Call, Exception, QueuedCall};
 
 /// They must not change the columns.
-pub(super) async fn call_all<'p>(call: &mut Call<'p>, queued: Vec<QueuedCall<'p>>) -> Result<(), Exception> {
+pub(crate) async fn call_all<'p>(call: &mut Call<'p>, queued: Vec<QueuedCall<'p>>) -> Result<(), Exception> {
     let was_writable = call.packet.set_columns_writable(false);
     let mut result = Ok(());
     for subcall in queued {

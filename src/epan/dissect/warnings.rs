@@ -12,7 +12,7 @@ use crate::epan::state::late_fields::{DissectedPdu, FieldReaders};
 use crate::epan::state::plugin::Plugin;
 use crate::epan::state::session::with_plugin;
 use crate::epan::wrappers::program::warn_in_tshark;
-use crate::epan::wrappers::{Global, HeaderField, PacketInfo, Turn};
+use crate::epan::wrappers::{Global, HeaderField, Turn};
 
 /// Use the result while a packet is dissected: only then does epan know which fields are referenced.
 fn field_readers<'a>(options: &'a TsharkOptions, plugin: &Plugin) -> FieldReaders<'a> {
@@ -24,7 +24,7 @@ fn field_readers<'a>(options: &'a TsharkOptions, plugin: &Plugin) -> FieldReader
 }
 
 /// Warns if the first pass reads a field that is empty until the end of the capture.
-pub(super) fn of_empty_fields(turn: &Turn) {
+pub(crate) fn of_empty_fields(turn: &Turn) {
     let Some(options) = &*TSHARK else { return };
     with_plugin(turn, |plugin| {
         let readers = field_readers(options, plugin);
@@ -37,7 +37,7 @@ pub(super) fn of_empty_fields(turn: &Turn) {
 
 /// Warns if the PDU that was dissected last shows that a field which this pass reads is missing.
 #[inline]
-pub(super) fn of_missing_fields(pdu: &Pdu, pass: Pass, packet: PacketInfo, plugin: &mut Plugin) {
+pub(super) fn of_missing_fields(pdu: &Pdu, pass: Pass, last_displayed: impl Fn() -> u32, plugin: &mut Plugin) {
     let Some(options) = &*TSHARK else { return };
     let Some(dissection) = &plugin.dissection else { return };
     let readers = field_readers(options, plugin);
@@ -48,11 +48,8 @@ pub(super) fn of_missing_fields(pdu: &Pdu, pass: Pass, packet: PacketInfo, plugi
         tape: &plugin.tape,
         analysis: &plugin.analysis,
     };
-    if let Some(warning) = plugin
-        .late_fields
-        .on_pdu(&current, &readers, || packet.last_displayed_frame())
-    {
-        warn_in_tshark(&warning);
+    if let Some(warning) = plugin.late_fields.on_pdu(&current, &readers, last_displayed) {
+        plugin.paint.warnings.add(warning);
     }
 }
 

@@ -219,8 +219,7 @@ impl Alias {
     }
 }
 
-/// The aliases that a filter, column or output option needs. Those of the built-in dissector only count if it `needs_builtin`.
-pub(crate) fn referenced_aliases(needs_builtin: bool) -> SmallVec<&'static Alias, 4> {
+pub(super) fn referenced_aliases(needs_builtin: bool) -> SmallVec<&'static Alias, 4> {
     let all = guessed().iter().chain(if needs_builtin { builtin() } else { &[] });
     all.filter(|alias| alias.hf.is_referenced()).collect()
 }

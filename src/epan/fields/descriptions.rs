@@ -17,7 +17,7 @@ use kraft_protocol::schema::{
 };
 use kraft_report::MARK_EXPERT_INFOS;
 
-use super::registry::{INTERNAL_ERROR, REGISTRY, Registry};
+use super::registry::{INTERNAL_ERROR, MARK_ROWS, REGISTRY, Registry};
 use crate::epan::wrappers::{
     Exception, ExpertRow, FieldDescription, FieldSet, HeaderField, RegisteredExpert, Subtree, register_fields,
 };
@@ -28,7 +28,7 @@ pub(crate) fn register() -> Result<(), Exception> {
     let subtrees = Subtree::register(2 * FILTERS.len() + 1)?;
     // Of the items with one name, the preferences find the one that was registered last.
     let [problems, warnings] = &MARK_EXPERT_INFOS;
-    let mark_rows = [register_mark_rows(problems)?, register_mark_rows(warnings)?];
+    MARK_ROWS.set([register_mark_rows(problems)?, register_mark_rows(warnings)?]);
     let infos = expert_infos();
     let names = infos.iter().map(|info| info.name);
     let experts: HashMap<&str, RegisteredExpert> = names.zip(RegisteredExpert::register(&infos)?).collect();
@@ -37,17 +37,19 @@ pub(crate) fn register() -> Result<(), Exception> {
     let of_expert = |info: &ExpertInfo| experts[info.name].hf();
     let in_records = with_aliases(record_filters()).map(hf);
     let of_datums = generated::DATUM_FIELDS.into_iter().map(hf);
-    REGISTRY.set(Registry {
+    let registry = Registry {
         record_fields: in_records.chain(FAULT_EXPERT_INFOS.iter().map(of_expert)).collect(),
         datum_fields: of_datums.chain(DATUM_EXPERT_INFOS.iter().map(of_expert)).collect(),
         metadata_fields: with_aliases(metadata_filters()).map(hf).collect(),
         ubiquitous_fields: ubiquitous_filters().into_iter().map(hf).collect(),
         schema_fields: schema_fields(&filters),
+        references: filters.iter().copied().collect(),
         filters,
         subtrees,
         experts,
-        mark_rows,
-    });
+        frozen_aliases: None,
+    };
+    REGISTRY.get_or_init(|| registry);
     Ok(())
 }
 

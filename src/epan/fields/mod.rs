@@ -5,4 +5,4 @@ mod descriptions;
 mod registry;
 
 pub(super) use self::descriptions::register;
-pub(super) use self::registry::{INTERNAL_ERROR, Registry, keep_worst, registry};
+pub(super) use self::registry::{INTERNAL_ERROR, MARK_ROWS, Registry, registry};

@@ -1,11 +1,15 @@
 //! Handles to the fields, subtrees and expert items that the plugin has registered, and which of them are needed.
 
 use std::ops::Range;
+use std::sync::OnceLock;
 
 use foldhash::HashMap;
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, FieldId, Severity};
 use kraft_protocol::schema::{self, FieldSpec, FilterId, field_index, generated};
 
+use smallvec::SmallVec;
+
+use super::aliases::{Alias, referenced_aliases};
 use crate::epan::wrappers::{ExpertRow, FieldSet, HeaderField, Registered, RegisteredExpert, Subtree};
 
 /// The expert item for a panic in this plugin.
@@ -16,10 +20,12 @@ pub(crate) static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
     "A bug in this dissector: please report it with the capture",
 );
 
-/// Everything that the plugin has registered.
+/// The fields, subtrees and expert items that the plugin has registered.
 pub(crate) struct Registry {
     /// The fields of the schema, in the order of [`schema::FILTERS`].
     pub(super) filters: Vec<HeaderField>,
+    /// The same, for whether they are referenced.
+    pub(super) references: FieldSet,
     /// The subtrees of those fields, in the same order, then that of the protocol, and then the expanded ones.
     pub(super) subtrees: Vec<Subtree>,
     /// The fields that need the decoded records of all topics, including the expert items of faults.
@@ -33,13 +39,41 @@ pub(crate) struct Registry {
     pub(super) ubiquitous_fields: FieldSet,
     /// The expert items by their names.
     pub(super) experts: HashMap<&'static str, RegisteredExpert>,
-    /// The rows of the first problems, and of the first warnings.
-    pub(crate) mark_rows: [Vec<ExpertRow>; 2],
     /// The fields that result from decoding Avro or Protobuf, including their notes.
     pub(super) datum_fields: FieldSet,
+    /// In a frozen copy: the aliases that are referenced.
+    pub(super) frozen_aliases: Option<Vec<&'static Alias>>,
 }
 
 impl Registry {
+    /// A copy that keeps saying what is needed of the current packet, on any thread. epan resets that after each packet.
+    pub(crate) fn frozen(&self, needs_builtin: bool) -> Registry {
+        Registry {
+            filters: self.filters.clone(),
+            references: self.references.frozen(),
+            subtrees: self.subtrees.clone(),
+            record_fields: self.record_fields.frozen(),
+            metadata_fields: self.metadata_fields.frozen(),
+            schema_fields: self.schema_fields.frozen(),
+            ubiquitous_fields: self.ubiquitous_fields.frozen(),
+            experts: self
+                .experts
+                .iter()
+                .map(|(name, expert)| (*name, expert.frozen()))
+                .collect(),
+            datum_fields: self.datum_fields.frozen(),
+            frozen_aliases: Some(self.referenced_aliases(needs_builtin).into_iter().collect()),
+        }
+    }
+
+    /// The aliases that a filter, column or output option needs. Those of the built-in dissector only count if it `needs_builtin`.
+    pub(crate) fn referenced_aliases(&self, needs_builtin: bool) -> SmallVec<&'static Alias, 4> {
+        match &self.frozen_aliases {
+            Some(aliases) => aliases.iter().copied().collect(),
+            None => referenced_aliases(needs_builtin),
+        }
+    }
+
     /// The registered field of a filter.
     #[inline]
     pub(crate) fn hf(&self, filter: FilterId) -> HeaderField {
@@ -67,7 +101,7 @@ impl Registry {
     /// Whether a filter, column or output option names this field.
     #[inline]
     pub(crate) fn is_referenced(&self, filter: FilterId) -> bool {
-        self.hf(filter).is_referenced()
+        self.references.is_referenced_at(filter.index())
     }
 
     /// Whether a filter, column or output option needs a field that results from decoding Avro or Protobuf.
@@ -83,8 +117,7 @@ impl Registry {
     /// Whether a filter, column or output option needs this field itself.
     #[inline]
     pub(crate) fn is_value_referenced(&self, id: FieldId) -> bool {
-        let index = field_index(id);
-        self.schema_fields.is_referenced_in(index..index + 1)
+        self.schema_fields.is_referenced_at(field_index(id))
     }
 
     /// Whether a filter, column or output option needs a field that can occur anywhere, such as `kraft.null`.
@@ -117,24 +150,26 @@ impl Registry {
             generated::RETRY_OF,
             generated::PREVIOUS_REGISTRATION,
         ];
-        let experts = self.experts.values().map(|expert| expert.hf());
-        experts
-            .chain(fields.map(|filter| self.hf(filter)))
-            .any(HeaderField::is_referenced)
+        self.experts.values().any(|expert| expert.is_referenced())
+            || fields.into_iter().any(|filter| self.is_referenced(filter))
     }
 
     /// The registered expert item of a rule or fault; `None` if it was not registered.
     pub(crate) fn expert(&self, info: &ExpertInfo) -> Option<RegisteredExpert> {
         self.experts.get(info.name).copied()
     }
-}
 
-/// Replaces `worst` with the most severe of these expert items, if that is more severe.
-pub(crate) fn keep_worst(infos: impl IntoIterator<Item = &'static ExpertInfo>, worst: &mut Option<RegisteredExpert>) {
-    for info in infos {
-        let expert = registry().expert(info);
-        if expert.map(RegisteredExpert::severity) > worst.map(RegisteredExpert::severity) {
-            *worst = expert;
+    /// Replaces `worst` with the most severe of these expert items, if that is more severe.
+    pub(crate) fn keep_worst(
+        &self,
+        infos: impl IntoIterator<Item = &'static ExpertInfo>,
+        worst: &mut Option<RegisteredExpert>,
+    ) {
+        for info in infos {
+            let expert = self.expert(info);
+            if expert.map(RegisteredExpert::severity) > worst.map(RegisteredExpert::severity) {
+                *worst = expert;
+            }
         }
     }
 }
@@ -145,10 +180,12 @@ fn subtree_range(id: FieldId, field: &FieldSpec) -> Range<usize> {
     first..first + usize::from(field.span)
 }
 
-pub(super) static REGISTRY: Registered<Registry> = Registered::new();
+pub(super) static REGISTRY: OnceLock<Registry> = OnceLock::new();
+/// The rows of the first problems, and of the first warnings.
+pub(crate) static MARK_ROWS: Registered<[Vec<ExpertRow>; 2]> = Registered::new();
 
-/// Everything that the plugin has registered.
+/// The registry that follows epan.
 #[inline]
 pub(crate) fn registry() -> &'static Registry {
-    REGISTRY.get()
+    REGISTRY.get().expect("epan registers the plugin before it uses it")
 }

@@ -5,12 +5,15 @@ use kraft_protocol::bytes::{ByteRange, TapeNodes};
 use kraft_protocol::schema::{FieldType, FilterId, FilterValue};
 
 use super::painter::Painter;
-use crate::epan::fields::aliases::{Alias, AliasSource, referenced_aliases};
+use crate::epan::fields::aliases::{Alias, AliasSource};
 
 impl Painter<'_> {
     /// Adds all values of each alias that a filter, column or output option needs.
     pub(super) fn add_aliases(&mut self) {
-        let aliases = &referenced_aliases(self.packet.needs.builtin_fields);
+        let aliases = &self
+            .packet
+            .registry
+            .referenced_aliases(self.packet.needs.builtin_fields);
         if aliases.is_empty() {
             return;
         }

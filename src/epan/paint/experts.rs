@@ -73,6 +73,6 @@ impl<'p> Painter<'p> {
     /// The expert item to add, if its text is needed.
     pub(super) fn needed_expert(&self, info: &ExpertInfo) -> Option<RegisteredExpert> {
         let expert = self.packet.registry.expert(info);
-        expert.filter(|expert| self.packet.needs.experts || expert.hf().is_referenced())
+        expert.filter(|expert| self.packet.needs.experts || expert.is_referenced())
     }
 }

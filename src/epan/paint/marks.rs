@@ -13,14 +13,36 @@ use kraft_protocol::util::text::truncate_utf8;
 use kraft_report::{Mark, MarkKind, MarkedFrame, Marks, sanitize};
 
 use super::generated::GeneratedItems;
-use super::packet::Packet;
+use super::packet::{Needs, Packet};
 use super::pdu::PROTOCOL_LABEL;
-use crate::epan::fields::Registry;
+use crate::epan::fields::{MARK_ROWS, Registry};
 use crate::epan::state::frames::FrameNumbers;
-use crate::epan::wrappers::{MAX_LABEL_LEN, SeverityLevel};
+use crate::epan::wrappers::{MAX_LABEL_LEN, Painting, SeverityLevel};
 
 /// The number of marks that the Info column names. Further ones are counted.
 const MAX_MARKS_IN_INFO: usize = 2;
+
+/// Paints what is about a whole frame.
+pub(crate) fn paint_frame(
+    painting: &Painting,
+    frame: u32,
+    whole_tree: bool,
+    registry: &Registry,
+    paint: impl FnOnce(&Packet),
+) {
+    let needs = &Needs {
+        whole_tree,
+        ..Needs::default()
+    };
+    paint(&Packet {
+        painting,
+        needs,
+        registry,
+        frame,
+        ordinal: 0,
+        captured_length: 0,
+    });
+}
 
 /// Shows the findings of a frame about its connection. Each gets a protocol item with an expert item, and a short text
 /// in the Info column.
@@ -92,7 +114,7 @@ fn paint_mark(packet: &Packet, analysis: &Analysis, mark: &Mark, reason: &str) {
             .generated();
     }
     if severity_of_rule(&mark.rule, packet.frame, analysis, registry) < Some(expert.severity()) {
-        let row = registry.mark_rows[mark.kind as usize].get(mark.number as usize - 1);
+        let row = MARK_ROWS.get()[mark.kind as usize].get(mark.number as usize - 1);
         let expert = row.map_or(expert, |row| row.relabel(&headline, expert.severity()));
         item.add_expert(expert, |out| out.push_str(&headline));
     }

@@ -6,7 +6,7 @@ use kraft_protocol::schema::{FilterId, FilterValue};
 use crate::epan::fields::{Registry, registry};
 use crate::epan::program::protocol::SHORT_NAME;
 use crate::epan::state::frames::FrameNumbers;
-use crate::epan::wrappers::{Dissector, Item, Painting, SeverityLevel};
+use crate::epan::wrappers::{Dissector, Item, PacketInfo, Painting, SeverityLevel};
 
 /// What somebody reads of a packet. Nothing else is decoded, written or painted.
 #[derive(Clone, Copy, Default)]
@@ -21,6 +21,8 @@ pub(crate) struct Needs {
     pub(crate) subdissectors: bool,
     /// The items of this dissector, for values that are JSON.
     pub(crate) json: Option<Dissector>,
+    /// A field of that dissector.
+    pub(crate) json_fields: bool,
     /// Keys or values, for any subdissector or to decode them.
     pub(crate) payloads: bool,
     /// The item of the protocol, and not only fields below it.
@@ -51,7 +53,7 @@ impl Needs {
 pub(crate) struct Packet<'p> {
     pub(crate) painting: &'p Painting<'p>,
     pub(crate) needs: &'p Needs,
-    pub(crate) registry: &'static Registry,
+    pub(crate) registry: &'p Registry,
     /// The number of the frame in the file.
     pub(crate) frame: u32,
     /// The index of the PDU in its frame.
@@ -100,7 +102,7 @@ impl<'p> Packet<'p> {
         let shown = frames.shown(frame).map(FilterValue::Frame);
         // Under a read filter, only the filter sees the first pass. `kraft.response_to` must match a response there,
         // although its request does not.
-        if self.painting.packet.is_first_pass() {
+        if self.painting.packet.is_none_or(PacketInfo::is_first_pass) {
             return shown.or(Some(value));
         }
         shown

@@ -13,7 +13,7 @@ use super::generated::GeneratedItems;
 use super::packet::Packet;
 use crate::epan::program::demand::is_tshark_without_printed_fields;
 use crate::epan::state::frames::FrameNumbers;
-use crate::epan::state::plugin::SchemaWarnings;
+use crate::epan::state::warnings::Warnings;
 use crate::epan::wrappers::{Item, RegisteredExpert};
 
 /// The number of items from which on nothing more is added for a PDU.
@@ -80,7 +80,7 @@ pub(super) struct Painter<'p> {
     // The parts of the `PaintState`.
     /// `None` while a decoded key or value borrows it.
     pub(super) decoder: Option<&'p mut DatumDecoder>,
-    pub(super) schema_warnings: &'p mut SchemaWarnings,
+    pub(super) warnings: &'p mut Warnings,
     pub(super) json_items: &'p mut u32,
     pub(super) text: &'p mut String,
 

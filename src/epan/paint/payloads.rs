@@ -16,7 +16,7 @@ use super::packet::Packet;
 use super::painter::{Painter, TreeLevel};
 use crate::epan::program::demand::wants_json;
 use crate::epan::program::topics::subdissector;
-use crate::epan::wrappers::{Dissector, HeaderField, Item};
+use crate::epan::wrappers::{Dissector, Item};
 
 /// Wireshark's JSON dissector gives up at 100 levels of its parser, and needs up to seven for each object.
 const MAX_JSON_DEPTH: usize = 12;
@@ -240,12 +240,9 @@ impl<'p> Painter<'p> {
         if !self.packet.needs.subdissectors || role == PayloadRole::Header {
             return None;
         }
+        let packet = self.packet.painting.packet?;
         self.read_topic_name(level, |topic| {
-            subdissector(
-                self.packet.painting.packet,
-                &String::from_utf8_lossy(topic),
-                role == PayloadRole::Key,
-            )
+            subdissector(packet, &String::from_utf8_lossy(topic), role == PayloadRole::Key)
         })?
     }
 
@@ -255,7 +252,7 @@ impl<'p> Painter<'p> {
         let Some(shape) = JsonShape::of(bytes) else {
             return;
         };
-        if !wants_json(bytes.len(), shape.values) {
+        if !wants_json(bytes.len(), shape.values, self.packet.needs.json_fields) {
             parent.append_label(|out| out.push_str(" (large, so only shown as JSON with -O kraft,json)"));
             return;
         }
@@ -263,7 +260,7 @@ impl<'p> Painter<'p> {
         let room_in_frame = MAX_JSON_ITEMS - *self.json_items;
         let room_in_message = self.max_items.saturating_sub(self.item_count);
         if shape.depth > MAX_JSON_DEPTH || items > room_in_frame.min(room_in_message) {
-            self.has_omitted_items |= HeaderField::by_name("json").is_some_and(HeaderField::is_referenced);
+            self.has_omitted_items |= self.packet.needs.json_fields;
             if self.packet.is_visible() {
                 parent.append_label(|out| out.push_str(" (not shown as JSON: too large or too deep)"));
             }

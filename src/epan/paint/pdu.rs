@@ -9,11 +9,11 @@ use smallvec::SmallVec;
 use super::packet::Packet;
 use super::painter::{Painter, datum_budget, max_items};
 use super::secrets::mask_pdu;
-use crate::epan::fields::{INTERNAL_ERROR, keep_worst};
+use crate::epan::fields::INTERNAL_ERROR;
 use crate::epan::state::frames::FrameNumbers;
 use crate::epan::state::plugin::PaintState;
+use crate::epan::state::warnings::Warnings;
 use crate::epan::wrappers::Item;
-use crate::epan::wrappers::program::warn_in_tshark;
 
 /// The start of the label of a protocol item.
 pub(super) const PROTOCOL_LABEL: &str = "Apache Kafka (KRaft), ";
@@ -42,7 +42,7 @@ pub(crate) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &FrameNumbers, 
         attached_findings: SmallVec::new(),
         worst_own_expert: None,
         decoder: Some(&mut state.decoder),
-        schema_warnings: &mut state.schema_warnings,
+        warnings: &mut state.warnings,
         json_items: &mut state.json_items,
         text: &mut state.text,
         record: None,
@@ -70,7 +70,10 @@ pub(crate) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &FrameNumbers, 
 /// the last item that was added.
 fn add_highest_severity(painter: &Painter) {
     let mut worst = painter.worst_own_expert;
-    keep_worst(painter.pdu.expert_infos(), &mut worst);
+    painter
+        .packet
+        .registry
+        .keep_worst(painter.pdu.expert_infos(), &mut worst);
     if let Some(expert) = worst.filter(|expert| expert.severity() > painter.packet.needs.severity) {
         painter.packet.painting.add_severity(expert);
     }
@@ -86,22 +89,22 @@ fn add_fields(painter: &mut Painter) {
     painter.pdu.list_message_fields(&mut generated);
 
     if painter.pdu.tape.is_limited() || painter.has_omitted_items || generated.count > generated.limit {
-        warn_of_missing_fields(painter.packet.frame);
+        warn_of_missing_fields(painter.packet.frame, painter.warnings);
     } else if painter
         .datum_budget
         .as_ref()
         .is_some_and(|budget| budget.has_skipped_repeats)
     {
-        warn_of_skipped_repeats(painter.packet.frame);
+        warn_of_skipped_repeats(painter.packet.frame, painter.warnings);
     }
 }
 
 /// Says once that a frame lacks fields. Its expert item says so, too, but nobody sees a frame that a filter has missed.
 #[cold]
-fn warn_of_missing_fields(frame: u32) {
+fn warn_of_missing_fields(frame: u32, warnings: &mut Warnings) {
     static WARNING: Once = Once::new();
     WARNING.call_once(|| {
-        warn_in_tshark(&format!(
+        warnings.add(format!(
             "Frame {frame} has more Kafka records or fields than are dissected, so filters and -e miss some. Later \
              frames may, too. To search the records, use -z kraft,records or kraftshark records."
         ));
@@ -109,10 +112,10 @@ fn warn_of_missing_fields(frame: u32) {
 }
 
 #[cold]
-fn warn_of_skipped_repeats(frame: u32) {
+fn warn_of_skipped_repeats(frame: u32, warnings: &mut Warnings) {
     static WARNING: Once = Once::new();
     WARNING.call_once(|| {
-        warn_in_tshark(&format!(
+        warnings.add(format!(
             "Frame {frame} has so many decoded fields that repeats of a field with the same value are left out. Later frames \
              may, too. Comparisons still find every value, but count() and scripts see fewer fields."
         ));

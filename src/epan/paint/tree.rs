@@ -15,7 +15,6 @@ use super::painter::{Painter, TreeLevel};
 use super::payloads::{PayloadRole, needs_schema_ids};
 use super::secrets::mask_buffer;
 use super::values;
-use crate::epan::fields::keep_worst;
 use crate::epan::wrappers::Item;
 
 impl<'p> Painter<'p> {
@@ -38,7 +37,9 @@ impl<'p> Painter<'p> {
                 range: ByteRange::WHOLE_PDU,
                 fault: Fault::TooManyValues { limit: self.item_count },
             };
-            keep_worst([truncation.fault.expert_info()], &mut self.worst_own_expert);
+            packet
+                .registry
+                .keep_worst([truncation.fault.expert_info()], &mut self.worst_own_expert);
             self.add_fault(truncation, &self.root_level());
         }
     }

@@ -1,4 +1,4 @@
-//! Reads from tshark's command line what epan does not tell a dissector: whether a second pass follows, the format of the
+//! Reads from tshark's command line what epan does not tell a dissector: the file, whether a second pass follows, the format of the
 //! output, and, before Wireshark 4.4, which fields are printed.
 //!
 //! An option that is not known here counts as one that needs everything. The options are
@@ -7,7 +7,7 @@
 /// The short options that take a value.
 const WITH_VALUE: &str = "aAbBcCdeEfFHijJkKMNoOrRsStTuUwWXyYz";
 /// The short options that read at most the columns and the fields that they name, and need no other handling.
-const PLAIN_SHORT_OPTIONS: &str = "aBcCdEfFilMnNopqQrstuwy";
+const PLAIN_SHORT_OPTIONS: &str = "aBCdEfFilMnNopqQstuwy";
 /// The long options that read nothing of a packet.
 const PLAIN_LONG_OPTIONS: [&str; 4] = [
     "disable-heuristic",
@@ -15,6 +15,11 @@ const PLAIN_LONG_OPTIONS: [&str; 4] = [
     "enable-heuristic",
     "enable-protocol",
 ];
+
+/// The short options with which tshark may stop early, drop frames, or let a script read them.
+const LIMITING_SHORT_OPTIONS: &str = "abiMRX";
+/// The starts of further long options that do none of that.
+const OUTPUT_LONG_OPTIONS: [&str; 3] = ["color", "log-", "no-duplicate-keys"];
 
 /// An option that prints the lines of a subcommand of `kraftshark`. It reads neither the tree nor the latency breakdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,6 +49,12 @@ pub(crate) struct TsharkOptions {
     pub(crate) detailed_protocols: Vec<String>,
     /// The output format after `-T`, or else empty.
     pub(crate) format: String,
+    /// The file after `-r`, or else empty.
+    pub(crate) input: String,
+    /// The number after `-c`.
+    pub(crate) frame_count: Option<u32>,
+    /// Whether any other option may keep frames of that file from being dissected as they are.
+    pub(crate) may_limit_input: bool,
     /// Whether the arguments are unknown.
     pub(crate) are_unknown: bool,
     /// Whether `-2` is given, or the arguments are unknown.
@@ -65,7 +76,10 @@ impl TsharkOptions {
         };
         while let Some(argument) = arguments.next() {
             if let Some(name) = argument.strip_prefix("--") {
-                options.may_read_everything |= !PLAIN_LONG_OPTIONS.contains(&name);
+                let is_plain = PLAIN_LONG_OPTIONS.contains(&name);
+                options.may_read_everything |= !is_plain;
+                options.may_limit_input |=
+                    !is_plain && !OUTPUT_LONG_OPTIONS.iter().any(|start| name.starts_with(start));
             } else if let Some(letters) = argument.strip_prefix('-') {
                 options.add_short_options(letters, &mut arguments);
             }
@@ -96,7 +110,13 @@ impl TsharkOptions {
     }
 
     fn add_short_option(&mut self, letter: char, value: String) {
+        self.may_limit_input |= LIMITING_SHORT_OPTIONS.contains(letter);
         match letter {
+            'r' => self.input = value,
+            'c' => {
+                self.frame_count = value.parse().ok();
+                self.may_limit_input |= self.frame_count.is_none();
+            }
             'R' => self.read_filter = value,
             'Y' => self.display_filter = value,
             '2' => self.has_two_passes = true,
@@ -138,6 +158,28 @@ mod tests {
         assert_eq!(options.printed_fields, ["kraft.rack", "_ws.col.Info"]);
         assert!(options.has_two_passes);
         assert!(!options.may_read_everything);
+    }
+
+    #[test]
+    fn only_a_count_limits_the_input_in_a_known_way() {
+        let options = parse("tshark -nr file -c 50 -Y kraft --log-level info --disable-protocol json");
+        assert_eq!(
+            (&*options.input, options.frame_count, options.may_limit_input),
+            ("file", Some(50), false)
+        );
+        for arguments in [
+            "-a packets:5",
+            "--autostop packets:5",
+            "-2R tcp",
+            "-M 100",
+            "-c 0x10",
+            "-X a:b",
+        ] {
+            assert!(
+                parse(&format!("tshark -r file {arguments}")).may_limit_input,
+                "{arguments}"
+            );
+        }
     }
 
     #[test]

@@ -30,7 +30,7 @@ pub(crate) fn prints_bytes_of_items() -> bool {
 
 /// Whether a value of this many bytes, with this many JSON values in it, goes to the JSON dissector. In tshark, a large one
 /// only does if a filter, a column, a script or an option names that protocol or one of its fields.
-pub(crate) fn wants_json(bytes: usize, values: usize) -> bool {
+pub(crate) fn wants_json(bytes: usize, values: usize, is_referenced: bool) -> bool {
     /// The items of the JSON dissector multiply the output by eight.
     const MAX_BYTES: usize = 64 << 10;
     /// The time of `-T ek` grows with the square of the number of items.
@@ -42,8 +42,7 @@ pub(crate) fn wants_json(bytes: usize, values: usize) -> bool {
         return true;
     }
     let mut names = options.detailed_protocols.iter().chain(&options.printed_fields);
-    names.any(|name| name.split('.').next() == Some("json"))
-        || HeaderField::by_name("json").is_some_and(HeaderField::is_referenced)
+    is_referenced || names.any(|name| name.split('.').next() == Some("json"))
 }
 
 /// The kind of this program.

@@ -14,6 +14,7 @@ pub(crate) struct Preferences {
     pub(crate) broker_ports: PortsPreference,
     pub(crate) reassembles: FlagPreference,
     analyzes: FlagPreference,
+    pub(crate) reads_ahead: FlagPreference,
     /// In bytes, without the size prefix.
     pub(crate) max_message_size: NumberPreference,
     pub(crate) session_timeout_ms: NumberPreference,
@@ -35,6 +36,7 @@ pub(crate) fn register() {
         broker_ports: module.add_ports(BROKER_PORTS),
         reassembles: module.add_flag(DESEGMENT, true),
         analyzes: module.add_flag(ANALYZE, true),
+        reads_ahead: module.add_flag(READ_AHEAD, true),
         max_message_size: module.add_number(MAX_MESSAGE_SIZE, 100 << 20),
         session_timeout_ms: module.add_number(SESSION_TIMEOUT, 9000),
         verifies_all_records: module.add_flag(VERIFY, true),
@@ -59,6 +61,12 @@ const ANALYZE: PreferenceTexts = [
     c"Analyze and diagnose Kafka traffic",
     c"Turn this off to load a large capture faster. Messages are still decoded and paired, and secrets stay hidden, but there \
       is no diagnosis and no table, lag or latency breakdown, and the response time statistics include long polls.",
+];
+const READ_AHEAD: PreferenceTexts = [
+    c"read_ahead",
+    c"Read capture files ahead of Wireshark",
+    c"The plugin decodes and analyzes the frames of a file before Wireshark gets to them, on a second CPU if there is one. The \
+      results are the same, but come sooner.",
 ];
 const MAX_MESSAGE_SIZE: PreferenceTexts = [
     c"max_message_size",

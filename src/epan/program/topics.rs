@@ -70,11 +70,17 @@ pub(crate) fn has_subdissectors(turn: &Turn) -> bool {
     *HAS_SUBDISSECTORS.get(turn)
 }
 
-/// The JSON dissector, if it is enabled and somebody reads its items.
+/// The JSON dissector, if it is enabled and somebody reads its items. Also returns whether one of its fields is referenced.
 #[inline]
-pub(crate) fn json_if_needed(is_visible: bool) -> Option<Dissector> {
-    let (json, protocol, field) = (*JSON.get())?;
-    ((is_visible || field.is_referenced()) && protocol.is_enabled()).then_some(json)
+pub(crate) fn json_if_needed(is_visible: bool) -> (Option<Dissector>, bool) {
+    let Some((json, protocol, field)) = *JSON.get() else {
+        return (None, false);
+    };
+    let is_referenced = field.is_referenced();
+    (
+        ((is_visible || is_referenced) && protocol.is_enabled()).then_some(json),
+        is_referenced,
+    )
 }
 
 /// The dissector that Decode As or a script has selected for the keys or the values of a topic, if any.

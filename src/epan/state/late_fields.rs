@@ -233,6 +233,12 @@ impl LateFields {
         None
     }
 
+    /// Whether [`on_pdu`](Self::on_pdu) still has to know which frames were displayed in the first pass.
+    pub(crate) fn needs_displayed_frames(&self) -> bool {
+        let is_undecided = |field: &ReadField| field.fact != LateFact::TopicName && !field.matters;
+        !self.has_warned && self.in_first_pass.iter().flatten().any(is_undecided)
+    }
+
     /// What tshark's next session goes on with, as after `-M`. Returns `None` if there is nothing to remember.
     pub(crate) fn for_next_session(self) -> Option<LateFields> {
         // A run with several sessions has no second pass.

@@ -1,6 +1,7 @@
-//! What lasts as long as the open file. Most of it has no pointer of epan, so that the worker can have it.
+//! What lasts as long as the open file. Most of it has no pointer of epan, so that the thread that reads ahead can have it.
 
 pub(super) mod exports;
+pub(super) mod flows;
 pub(super) mod frames;
 pub(super) mod late_fields;
 mod object_list;
@@ -9,4 +10,5 @@ pub(super) mod reordering;
 mod request_frames;
 pub(super) mod session;
 pub(super) mod start;
-mod worker;
+pub(super) mod tracking;
+pub(super) mod warnings;

@@ -1,33 +1,26 @@
 //! The state of the plugin, which lives between calls from epan.
 
-use std::ptr;
-
-use kraft_analysis::{Analysis, Batch, Dissection, Pass, Pdu, QueuedInput, QueuedPayload};
-use kraft_datum::{DatumDecoder, DatumProblem};
-use kraft_net::{Segment, Side, TcpHeader, TrackedSegment};
-use kraft_protocol::bytes::{ExpertInfo, Tape};
-use kraft_protocol::decode::RecordsWanted;
-use kraft_protocol::util::{ConnectionId, FrameRef};
-use kraft_report::{EvidenceLog, Marks, TapId, TappedPdu, Taps};
+use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
+use kraft_datum::DatumDecoder;
+use kraft_net::{Segment, Side};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::ConnectionId;
+use kraft_report::{EvidenceLog, Marks, TappedPdu, Taps};
 
 use super::exports::Exports;
+use super::flows::Flows;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::late_fields::LateFields;
 use super::object_list::ObjectList;
 use super::reordering::Reordering;
 use super::request_frames::RequestFrames;
-use crate::epan::fields::INTERNAL_ERROR;
-use crate::epan::wrappers::program::warn_in_tshark;
+use super::warnings::Warnings;
 use crate::epan::wrappers::{catch_panic, panic_for_test};
 
 /// The state of the open capture file, and the result of the last dissection. It has no pointers of epan, so it is `Send`.
 #[derive(Default)]
 pub(crate) struct Plugin {
     pub(crate) analysis: Analysis,
-    /// The kinds of expert items that queued input has led to, until Wireshark gets the highest severity.
-    pub(crate) queued_experts: Vec<&'static ExpertInfo>,
-    /// What has passed through the queue, for Wireshark's log.
-    pub(crate) batch_counts: BatchCounts,
     /// The last frame with a segment in the first pass.
     segment_frame: u32,
     /// The numbers of the frames, with and without a read filter.
@@ -40,6 +33,8 @@ pub(crate) struct Plugin {
     pub(crate) request_frames: RequestFrames,
     /// The segments that wait behind holes.
     pub(crate) reordering: Reordering,
+    /// What Wireshark's TCP will pass on next.
+    pub(crate) flows: Flows,
     /// The events of the last PDU.
     pub(crate) tape: Tape,
     /// The dissection of the last PDU; `None` after a panic in the decoder.
@@ -59,35 +54,12 @@ pub(crate) struct Plugin {
     pub(crate) objects: ObjectList,
 }
 
-/// How often the queue has run, and how many messages it has had.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct BatchCounts {
-    pub(crate) batches: u64,
-    pub(crate) messages: u64,
-}
-
-/// The problems with schemas of which tshark has warned.
-#[derive(Default)]
-pub(crate) struct SchemaWarnings(Vec<DatumProblem>);
-
-impl SchemaWarnings {
-    /// Warns in tshark of a problem that is new, unless there were too many.
-    #[cold]
-    pub(crate) fn add(&mut self, problem: &DatumProblem) {
-        const MAX_WARNINGS: usize = 5;
-        if self.0.len() < MAX_WARNINGS && !self.0.contains(problem) {
-            self.0.push(problem.clone());
-            warn_in_tshark(&format!("Kafka keys or values are not decoded: {problem}."));
-        }
-    }
-}
-
 /// The state of painting that outlasts a PDU.
 #[derive(Default)]
 pub(crate) struct PaintState {
     /// The decoder for the schemas of the preference.
     pub(crate) decoder: DatumDecoder,
-    pub(crate) schema_warnings: SchemaWarnings,
+    pub(crate) warnings: Warnings,
     /// The number of tree items that are reserved for JSON in the current frame.
     pub(crate) json_items: u32,
     /// A buffer for texts, to avoid an allocation for each.
@@ -100,16 +72,6 @@ impl Plugin {
         self.taps.begin_packet();
         self.objects.begin_packet();
         self.paint.json_items = 0;
-    }
-
-    /// Records a TCP segment of any protocol in the first pass. `captured` is its payload, which a queued segment does not need.
-    pub(crate) fn on_tcp_segment(&mut self, header: &TcpHeader, captured: &[u8], frame: FrameRef) -> TrackedSegment {
-        let tracked = self.analysis.on_tcp_segment(header, frame);
-        self.reordering.on_segment(header, captured, &tracked, &self.analysis);
-        if self.has_later_passes {
-            self.request_frames.on_tcp_segment(header, &tracked, &self.analysis);
-        }
-        tracked
     }
 
     /// Records a segment in the first pass. Returns the result of [`Analysis::stray_bytes`].
@@ -171,70 +133,5 @@ impl Plugin {
             }
             self.taps.add_pdu(tapped, &self.analysis);
         }
-    }
-
-    /// Passes queued input to the analysis. A panic only costs one input. This may run on the worker, so it must not call epan.
-    #[inline(never)]
-    pub(crate) fn run_batch(&mut self, batch: &Batch) {
-        for input in &batch.inputs {
-            catch_panic(|| match input {
-                QueuedInput::Header(header, frame) => {
-                    self.on_tcp_segment(header, &[], *frame);
-                    self.analysis.survey_segment(&[]);
-                }
-                QueuedInput::Payload(payload) => self.run_payload(payload, &batch.segment_of(payload)),
-                QueuedInput::FrameEnd(at, capture_start) => {
-                    self.analysis.on_frame(*at, *capture_start);
-                    for finding in self.analysis.engine().log.items_in(at.frame) {
-                        add_once(&finding.rule.info, &mut self.queued_experts);
-                    }
-                }
-                QueuedInput::Tapped { tap, frame } => {
-                    self.taps.on_filter_match(TapId::whole(*tap), *frame, &self.analysis);
-                }
-            });
-        }
-        self.batch_counts.batches += 1;
-    }
-
-    fn run_payload(&mut self, payload: &QueuedPayload, segment: &Segment) {
-        let QueuedPayload {
-            connection,
-            sender,
-            frame,
-            ..
-        } = *payload;
-        debug_assert_eq!(self.analysis.connection_of_payload(connection), connection);
-        let stray = self.record_segment(connection, sender, frame.frame, segment);
-        debug_assert_eq!(stray, Some(0));
-        for captured in segment.whole_pdus() {
-            let pdu = Pdu {
-                captured,
-                length: captured.len() as u32,
-                frame,
-                connection,
-                sender,
-                server: None,
-                is_stray: false,
-                wanted_records: || RecordsWanted::Metadata,
-            };
-            self.dissect(&pdu, Pass::First);
-            catch_panic(|| self.tap(&pdu, true));
-            match &self.dissection {
-                Some(dissection) => {
-                    for info in self.analysis.annotate(dissection, &pdu, &self.tape).expert_infos() {
-                        add_once(info, &mut self.queued_experts);
-                    }
-                }
-                None => add_once(&INTERNAL_ERROR, &mut self.queued_experts),
-            }
-            self.batch_counts.messages += 1;
-        }
-    }
-}
-
-fn add_once(info: &'static ExpertInfo, infos: &mut Vec<&'static ExpertInfo>) {
-    if !infos.iter().any(|known| ptr::eq(*known, info)) {
-        infos.push(info);
     }
 }

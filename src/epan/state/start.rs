@@ -9,6 +9,7 @@ use kraft_net::ports::Ports;
 use kraft_protocol::util::{TimeDelta, TopicList};
 use kraft_report::{EvidenceLog, Taps};
 
+use super::flows::Flows;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::reordering::Reordering;
 use super::request_frames::RequestFrames;
@@ -55,6 +56,7 @@ pub(crate) fn start_analysis(turn: &mut Turn) {
         plugin.request_frames = RequestFrames::default();
         plugin.reordering = Reordering::new(settings.tcp.lets_plugin_reorder());
         plugin.has_later_passes = demand::has_later_passes();
+        plugin.flows = Flows::default();
         plugin.taps = Taps::default();
         plugin.evidence = EvidenceLog::default();
 
@@ -63,7 +65,8 @@ pub(crate) fn start_analysis(turn: &mut Turn) {
             .map(|path| DatumDecoder::new(Path::new(&path)))
             .unwrap_or_default();
         if let Some(problem) = plugin.paint.decoder.path_problem() {
-            plugin.paint.schema_warnings.add(problem);
+            plugin.paint.warnings.add_schema_problem(problem);
+            plugin.paint.warnings.print();
         }
     });
 }

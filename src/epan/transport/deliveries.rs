@@ -1,4 +1,4 @@
-//! Passes segments to Wireshark's TCP reassembly in the order that [`Reordering`] has decided on.
+//! Passes segments to Wireshark's TCP reassembly in the order that [`Reordering`](crate::epan::state::reordering::Reordering) has decided on.
 //!
 //! TCP dissects the header of each segment as usual. If the payload has to wait, or is late, TCP is kept from reassembling it.
 //! Afterwards, it gets the bytes that have become readable, as it does from the dissector of a proxy. The first pass records
@@ -9,7 +9,7 @@ use foldhash::HashMap;
 use crate::epan::dissect::segment::IS_DELIVERING;
 use crate::epan::program::demand::has_later_passes;
 use crate::epan::program::preferences::SETTINGS;
-use crate::epan::state::reordering::Reordering;
+use crate::epan::state::reordering::Disorder;
 use crate::epan::state::session::{frame_of, with_plugin};
 use crate::epan::wrappers::{Buffer, Call, Conversation, Dissector, Exception, Global, Outcome, PacketInfo, Turn};
 
@@ -17,25 +17,6 @@ use crate::epan::wrappers::{Buffer, Call, Conversation, Dissector, Exception, Gl
 const LAYERS_PER_DELIVERY: u8 = 16;
 /// Further deliveries leave no layers in their frame. epan gives up at 500 (preference `gui.max_tree_depth`).
 const MAX_LAYERS: u32 = 100;
-
-/// What has to be done with a segment besides passing it to TCP.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Disorder {
-    /// TCP must not reassemble the payload, which waits or is part of a delivery.
-    replaces_payload: bool,
-    /// The segment makes bytes readable.
-    has_deliveries: bool,
-}
-
-impl Disorder {
-    #[inline]
-    pub(super) fn of(reordering: &Reordering) -> Disorder {
-        Disorder {
-            replaces_payload: reordering.replaces_payload(),
-            has_deliveries: reordering.has_deliveries(),
-        }
-    }
-}
 
 /// What the first pass has done with a segment.
 struct ReorderedSegment {
@@ -122,6 +103,9 @@ pub(super) fn add_indirect_dependencies(call: &Call) {
 /// Begins the record of a segment, or finds it in a later pass. Returns its ports and its sequence number, and whether its
 /// payload is replaced. Returns `None` if the segment is in order.
 fn begin_segment(call: &Call, disorder: Disorder) -> Option<(([u32; 2], u32), bool)> {
+    if call.packet.is_read_ahead() {
+        return None;
+    }
     let header @ (_, sequence) = ports_and_sequence(call.bytes.captured())?;
     let (frame, mut segments) = (frame_of(&call.turn, call.packet), SEGMENTS.get(&call.turn));
     if disorder == Disorder::default() {

@@ -1,10 +1,10 @@
 //! Reads DNS messages before Wireshark's DNS dissector does: a client that cannot resolve the name of a broker never connects.
 
+use crate::epan::ahead;
 use crate::epan::dissect::bytes::segment_of;
-use crate::epan::dissect::connections::route_of;
 use crate::epan::program::{preferences, protocol};
 use crate::epan::state::session::{frame_ref_of, with_plugin};
-use crate::epan::wrappers::{Call, Dissector, DissectorFunction, Exception, Outcome, PortTable, Registered};
+use crate::epan::wrappers::{Address, Call, Dissector, DissectorFunction, Exception, Outcome, PortTable, Registered};
 
 const DNS_PORT: u32 = 53;
 
@@ -25,11 +25,12 @@ pub(super) fn register() -> Result<(), Exception> {
 
 async fn dissect_dns(call: &mut Call<'_>) -> Outcome {
     let packet = call.packet;
+    let hosts = Address::ips(packet.addresses());
+    if let (false, false, Some(hosts)) = (packet.is_visited(), packet.is_quoted(), hosts) {
+        ahead::on_dns_message(call, hosts);
+    }
     if packet.is_first_pass() && !packet.is_quoted() && preferences::analyzes() {
-        let (frame, route) = (frame_ref_of(&call.turn, packet), route_of(packet));
-        let hosts = route
-            .hosts
-            .map(|hosts| [hosts[route.sender], hosts[route.sender.other()]]);
+        let frame = frame_ref_of(&call.turn, packet);
         with_plugin(&call.turn, |plugin| {
             plugin
                 .analysis

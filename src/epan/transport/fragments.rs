@@ -7,8 +7,9 @@ use foldhash::HashMap;
 use kraft_net::{SIZE_PREFIX_LENGTH, SeqRange, is_request_fragment};
 
 use crate::epan::dissect::bytes::segment_of;
-use crate::epan::dissect::connections::{Sender, sender_of};
+use crate::epan::dissect::connections::sender_of;
 use crate::epan::dissect::segment::dissect_messages;
+use crate::epan::state::flows::Sender;
 use crate::epan::state::session::{frame_of, with_plugin};
 use crate::epan::wrappers::{Buffer, Call, Caller, CallingLayer, Conversation, Global, Outcome, Turn, catch_panic};
 

@@ -99,7 +99,7 @@ async fn dissect_ephemeral_port(call: &mut Call<'_>) -> Outcome {
         return Ok(0);
     };
     let accepted = owner.take_over(call).await;
-    if accepted != 0 && call.packet.is_first_pass() {
+    if accepted != 0 && !call.packet.is_visited() {
         notes_of(&call.turn, Conversation::of(call.packet)).has_other_owner = true;
     }
     Ok(accepted)

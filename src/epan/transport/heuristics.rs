@@ -6,6 +6,7 @@ use super::deliveries::is_withholding;
 use super::handles::{DECRYPTED, PLAINTEXT, hand_over};
 use super::ports::{DECLINED_FRAME, DECLINED_PLAINTEXT, dissect_tcp, dissect_tls};
 use super::{fragments, tls};
+use crate::epan::ahead;
 use crate::epan::dissect::bytes::segment_of;
 use crate::epan::dissect::connections::{notes_of, route_of, sender_of};
 use crate::epan::program::protocol;
@@ -107,6 +108,9 @@ async fn recognize_in_tcp(call: &mut Call<'_>) -> Outcome {
     if is_withholding(&call.turn) {
         return ACCEPTED;
     }
+    if ahead::is_played(call) {
+        return DECLINED;
+    }
     // The dissector of the conversation would be called first. It did not accept this frame, and the first pass dissected it as
     // Kafka.
     let has_pdus = !call.packet.is_first_pass() && {
@@ -134,6 +138,7 @@ fn is_lone_size_prefix(call: &Call) -> bool {
 
 /// Inside TLS, the session stores the dissector, and not the conversation.
 async fn recognize_in_tls(call: &mut Call<'_>) -> Outcome {
+    ahead::on_unexpected_call(call);
     let caller = call.caller();
     let is_from_tls = caller.layer == CallingLayer::Tls;
     if !is_lone_size_prefix(call) && !is_recognized(call, &caller) {

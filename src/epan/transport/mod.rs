@@ -9,6 +9,7 @@ mod handles;
 mod heuristics;
 mod networks;
 mod ports;
+mod postdissector;
 mod reclaim;
 mod shortcut;
 mod tcp;
@@ -25,6 +26,7 @@ pub(super) fn register() -> Result<(), Exception> {
     tls::register()?;
     dns::register()?;
     networks::register();
+    postdissector::register();
     tcp::register()
 }
 
@@ -36,4 +38,5 @@ pub(super) fn on_file_opened(turn: &Turn) {
 pub(super) fn forget_file(turn: &Turn) {
     fragments::forget_file(turn);
     deliveries::forget_file(turn);
+    postdissector::forget_file(turn);
 }

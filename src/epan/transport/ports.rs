@@ -6,10 +6,11 @@ use super::deliveries::is_withholding;
 use super::fragments::dissect_segment;
 use super::handles::{CONTROLLER_PORT, DECRYPTED, PLAINTEXT, hand_over, tcp_ports};
 use super::tls;
+use crate::epan::ahead;
 use crate::epan::dissect::bytes::segment_of;
-use crate::epan::dissect::connections::{Sender, sender_of};
-use crate::epan::dissect::queue;
+use crate::epan::dissect::connections::sender_of;
 use crate::epan::program::preferences::{FileSettings, SETTINGS};
+use crate::epan::state::flows::Sender;
 use crate::epan::state::session::{frame_of, with_plugin};
 use crate::epan::wrappers::{
     Call, Caller, Data, DissectorFunction, Global, Heuristic, Outcome, PacketSlot, PortTable, Protocol,
@@ -83,11 +84,14 @@ pub(super) async fn dissect_tcp(call: &mut Call<'_>) -> Outcome {
         return Ok(bytes.captured_length());
     }
     let caller = &call.caller();
-    let port = packet.matched_number();
-    let port = is_called_by_preference(port, &SETTINGS.get(&call.turn)).then_some(port as u16);
-    if port.is_none() && queue::may_queue(call) && queue::offer_segment(call, caller).await {
+    if packet.is_read_ahead() && ahead::play_payload(call, caller).await? {
         return Ok(bytes.captured_length());
     }
+    if packet.is_first_pass() && caller.is_direct {
+        ahead::start(call);
+    }
+    let port = packet.matched_number();
+    let port = is_called_by_preference(port, &SETTINGS.get(&call.turn)).then_some(port as u16);
     let sender = sender_of(&call.turn, packet);
     match classify(call, caller, sender, port) {
         (_, SegmentProtocol::Other) => Ok(0),
@@ -128,6 +132,7 @@ async fn dissect_proxied(
 
 pub(super) async fn dissect_tls(call: &mut Call<'_>) -> Outcome {
     let bytes = call.bytes;
+    ahead::on_unexpected_call(call);
     if DECLINED_PLAINTEXT
         .get(call.packet)
         .is_some_and(|id| id.get() == bytes.id())
@@ -149,6 +154,7 @@ pub(super) async fn dissect_by_port(call: &mut Call<'_>, port: Option<u16>) -> O
     if is_withholding(&call.turn) {
         return Ok(call.bytes.captured_length());
     }
+    ahead::on_unexpected_call(call);
     let (caller, sender) = (&call.caller(), sender_of(&call.turn, call.packet));
     Ok(match classify(call, caller, sender, port) {
         (_, SegmentProtocol::Other) => 0,

@@ -4,21 +4,21 @@
 //! is called too late to add items to a frame, and not at all in the first of tshark's two passes. Therefore, a gate in front of
 //! Wireshark's TCP dissector reads the headers, and the postdissector shows the findings.
 
-use etherparse::TcpSlice;
-use kraft_net::{IpHeader, QuotedSegment, Segment, TcpHeader};
-use kraft_protocol::util::FrameRef;
+use kraft_net::{QuotedSegment, Segment};
 
-use super::deliveries::{self, Disorder};
+use super::deliveries;
 use super::reclaim::reclaim;
 use super::shortcut::dissect_without_tcp;
+use crate::epan::ahead;
 use crate::epan::dissect::bytes::segment_of;
 use crate::epan::dissect::connections::has_connection;
-use crate::epan::dissect::queue;
 use crate::epan::program::protocol;
-use crate::epan::state::plugin::Plugin;
-use crate::epan::state::session::{frame_ref_of, with_plugin, with_session};
+use crate::epan::state::flows::WireSegment;
+use crate::epan::state::reordering::Disorder;
+use crate::epan::state::session::{frame_ref_of, with_plugin};
+use crate::epan::state::tracking::{Hint, split_header};
 use crate::epan::wrappers::{
-    Address, Call, Conversation, Dissector, DissectorFunction, Exception, Outcome, PortTable, Registered, TcpState,
+    Call, Conversation, Dissector, DissectorFunction, Exception, Outcome, PortTable, Registered, TcpState,
 };
 
 // The numbers of protocols in an IP header (IANA).
@@ -49,89 +49,38 @@ pub(super) fn register() -> Result<(), Exception> {
 /// Whether the analysis needs an IP payload. An ICMP error quotes the start of one, and so does a fragment that is not reassembled.
 #[inline]
 fn is_reported(call: &Call) -> bool {
-    call.packet.is_first_pass() && !call.packet.is_quoted() && !call.packet.is_fragment() && protocol::is_enabled()
+    !call.packet.is_visited() && !call.packet.is_quoted() && !call.packet.is_fragment() && protocol::is_enabled()
 }
 
-/// Splits a segment into its header and its payload. Returns `None` if the header is invalid or was not captured completely.
+/// Records a segment of any protocol, unless it was read ahead.
 #[inline]
-fn split_header<'p>(call: &Call<'p>) -> Option<(TcpHeader, Segment<'p>)> {
-    let [source, destination] = Address::ips(call.packet.addresses())?;
-    let ip = IpHeader {
-        source,
-        destination,
-        id: call.ipv4_id(),
-    };
-    let segment = segment_of(call.bytes, None);
-    let tcp = TcpSlice::from_slice(segment.captured).ok()?;
-    let length = segment.length.checked_sub(tcp.header_len() as u32)?;
-    Some((
-        TcpHeader::new(ip, &tcp, length),
-        Segment {
-            captured: tcp.payload(),
-            length,
-            ..segment
-        },
-    ))
-}
-
-/// What a segment suggests, before Wireshark dissects it.
-#[derive(Clone, Copy, Default)]
-struct Hint {
-    /// It is a SYN-ACK after an RST between the same ports.
-    restarts: bool,
-    /// It is the first captured request of a connection that began before the capture.
-    resumes: bool,
-    /// The conversation is to be read as if this port of its server were listed.
-    implied_port: Option<u16>,
-    disorder: Disorder,
+fn report_segment(call: &mut Call) -> Option<Hint> {
+    let ip = call.ip_header()?;
+    if let Some(hint) = ahead::on_segment(call, ip) {
+        return Some(hint);
+    }
+    if !call.packet.is_first_pass() {
+        return None;
+    }
+    let frame = frame_ref_of(&call.turn, call.packet);
+    with_plugin(&call.turn, |plugin| {
+        Some(plugin.track(&split_header(ip, segment_of(call.bytes, None))?, frame).1)
+    })?
 }
 
 #[inline]
-fn track(header: &TcpHeader, captured: &[u8], frame: FrameRef, plugin: &mut Plugin) -> Hint {
-    let tracked = plugin.on_tcp_segment(header, captured, frame);
-    plugin.analysis.survey_segment(captured);
-    if header.is_syn
-        && plugin
-            .analysis
-            .state()
-            .capture
-            .ports
-            .may_be_server_port(header.destination.port())
-    {
+fn prepare_conversation(call: &Call, hint: Hint) -> Option<Disorder> {
+    if hint.may_open {
         protocol::enable_postdissector();
     }
-    Hint {
-        // Any port may turn out to be Kafka's, and the first request comes too late for a new conversation.
-        restarts: header.is_syn && tracked.analysis.revokes_reset,
-        implied_port: plugin.analysis.implied_port(),
-        ..Hint::default()
-    }
-}
-
-/// Records a segment of any protocol, and prepares its conversation.
-#[inline]
-fn report_segment(call: &Call) -> Option<Disorder> {
-    let (frame, may_queue) = (frame_ref_of(&call.turn, call.packet), queue::may_queue(call));
-    let (hint, ports) = with_session(&call.turn, |session| {
-        let (header, payload) = split_header(call)?;
-        if may_queue && session.queue.add_header(&header, frame) {
-            return None;
-        }
-        let plugin = session.plugin();
-        let mut hint = track(&header, payload.captured, frame, plugin);
-        hint.resumes = plugin.analysis.resumes_kafka(&payload, &mut plugin.tape);
-        hint.disorder = Disorder::of(&plugin.reordering);
-        let has_hole = plugin.reordering.has_hole(&header);
-        session.queue.set_excluded(&header, has_hole);
-        Some((hint, [header.source, header.destination].map(|end| end.port().into())))
-    })??;
+    let ports = || Some(deliveries::ports_and_sequence(call.bytes.captured())?.0);
     // Wireshark 4.0 would compare the server's data with the sequence numbers of the connection that was reset, and pass on none
     // of it if those are higher.
     if hint.restarts {
-        Conversation::begin(call.packet, ports, true);
+        Conversation::begin(call.packet, ports()?, true);
     }
-    if hint.resumes || hint.implied_port.is_some() {
-        reclaim(call, ports, hint.resumes, hint.implied_port);
+    if hint.reclaims() {
+        reclaim(call, ports()?, hint.resumes, hint.implied_port);
     }
     Some(hint.disorder)
 }
@@ -143,7 +92,7 @@ fn sequences_before_reset<'p>(call: &Call<'p>) -> Option<(TcpState<'p>, [u32; 2]
     const FLAGS_AT: usize = 13;
     const RST: u8 = 1 << 2;
 
-    if !call.packet.is_first_pass() || call.bytes.captured().get(FLAGS_AT)? & RST == 0 {
+    if call.packet.is_visited() || call.bytes.captured().get(FLAGS_AT)? & RST == 0 {
         return None;
     }
     let (ports, _) = deliveries::ports_and_sequence(call.bytes.captured())?;
@@ -154,10 +103,11 @@ fn sequences_before_reset<'p>(call: &Call<'p>) -> Option<(TcpState<'p>, [u32; 2]
 
 async fn dissect_tcp(call: &mut Call<'_>) -> Outcome {
     let [Some(owner), ..] = *OWNERS.get() else { return Ok(0) };
-    if !call.packet.is_first_pass() && dissect_without_tcp(call).await? {
+    if call.packet.is_visited() && dissect_without_tcp(call).await? {
         return Ok(call.bytes.captured_length());
     }
-    let disorder = if is_reported(call) { report_segment(call) } else { None };
+    let hint = if is_reported(call) { report_segment(call) } else { None };
+    let disorder = hint.and_then(|hint| prepare_conversation(call, hint));
     let before_reset = sequences_before_reset(call);
     let accepted = deliveries::call_tcp(call, owner, disorder.unwrap_or_default()).await?;
     if let Some((tcp, sequences)) = before_reset {
@@ -167,18 +117,38 @@ async fn dissect_tcp(call: &mut Call<'_>) -> Outcome {
 }
 
 async fn dissect_icmp(call: &mut Call<'_>) -> Outcome {
-    if is_reported(call) {
+    if is_reported(call) && call.packet.is_first_pass() {
         let frame = frame_ref_of(&call.turn, call.packet);
         let is_ipv6 = call
             .packet
             .addresses()
             .iter()
             .all(|address| address.ip().is_some_and(|ip| ip.is_ipv6()));
-        with_plugin(&call.turn, |plugin| {
-            let quoted = QuotedSegment::parse(segment_of(call.bytes, None).captured, is_ipv6)?;
-            let syn = plugin.analysis.state().connections.streams.undelivered_syn(&quoted)?;
-            Some(track(&syn, &[], frame, plugin))
+        let hint = with_plugin(&call.turn, |plugin| {
+            let message = segment_of(call.bytes, None);
+            let quoted = QuotedSegment::parse(message.captured, is_ipv6)?;
+            let header = plugin.analysis.state().connections.streams.undelivered_syn(&quoted)?;
+            let payload = Segment {
+                captured: &[],
+                length: 0,
+                ..message
+            };
+            Some(
+                plugin
+                    .track(
+                        &WireSegment {
+                            header,
+                            options: &[],
+                            payload,
+                        },
+                        frame,
+                    )
+                    .1,
+            )
         });
+        if hint.flatten().is_some_and(|hint| hint.may_open) {
+            protocol::enable_postdissector();
+        }
     }
     let [_, icmp, icmpv6] = *OWNERS.get();
     match if call.packet.matched_number() == ICMPV6 {

@@ -6,6 +6,7 @@ use kraft_analysis::TlsSegment;
 use kraft_net::tls::starts_with_record;
 
 use super::handles::{hand_over, tcp_ports};
+use crate::epan::ahead;
 use crate::epan::dissect::bytes::segment_of;
 use crate::epan::dissect::connections::{connection_of_payload, sender_of};
 use crate::epan::program::protocol;
@@ -51,6 +52,7 @@ async fn read_records(call: &mut Call<'_>) -> Outcome {
     let Some(Dissectors { tls, .. }) = *DISSECTORS.get() else {
         return Ok(0);
     };
+    ahead::on_unexpected_call(call);
     let (turn, packet, caller) = (&call.turn, call.packet, call.caller());
     if packet.is_first_pass() && protocol::is_enabled() {
         let (frame, sender) = (frame_ref_of(turn, packet), sender_of(turn, packet));

@@ -34,6 +34,12 @@ pub(super) fn is_reading(turn: &Turn) -> bool {
     CaptureFile::get(turn).is_some_and(|file| file.state() == ReadState::Reading || file.is_redissecting())
 }
 
+/// If a filter is applied while a file loads, Wireshark only dissects the remaining frames when it runs that filter.
+fn has_unread_frames(turn: &Turn) -> bool {
+    let analyzed = || with_plugin(turn, |plugin| plugin.analysis.state().capture.coverage.frames);
+    CaptureFile::get(turn).is_some_and(|file| file.is_read_at_once() && analyzed() < Some(file.frame_count()))
+}
+
 /// Finds the evidence for the entries of the report, unless that is done. Returns whether any frame has a mark.
 fn compute(turn: &mut Turn) -> bool {
     if let Some(exist) = STATE.get(turn).exist {
@@ -67,10 +73,10 @@ pub(crate) fn exist_in_first_pass(turn: &Turn) -> bool {
 /// Whether any frame has a mark in the pass that dissects this packet.
 #[inline]
 pub(crate) fn exist(turn: &mut Turn, packet: PacketInfo) -> bool {
-    if packet.is_first_pass() {
+    if !packet.is_visited() {
         return exist_in_first_pass(turn);
     }
-    if STATE.get(turn).exist.is_none() && is_reading(turn) {
+    if STATE.get(turn).exist.is_none() && (is_reading(turn) || has_unread_frames(turn)) {
         STATE.get(turn).has_unmarked_row = true;
         return false;
     }
@@ -85,7 +91,7 @@ pub(crate) fn on_first_pass_done(turn: &mut Turn) {
         return;
     };
     let has_unmarked_row = STATE.get(turn).has_unmarked_row;
-    if !(has_unmarked_row || reads_marks(&filter)) || !compute(turn) {
+    if !(has_unmarked_row || reads_marks(&filter)) || has_unread_frames(turn) || !compute(turn) {
         return;
     }
     if has_unmarked_row {

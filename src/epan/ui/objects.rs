@@ -38,7 +38,7 @@ pub(crate) fn count_frame(turn: &Turn, frame: u32) {
 /// Stores the batches of the PDU that was dissected last, if an export is open.
 #[inline]
 pub(crate) fn feed(turn: &Turn, packet: PacketInfo, pdu: &Pdu, ordinal: u32) {
-    if packet.is_first_pass() {
+    if !packet.is_visited() {
         count_frame(turn, pdu.frame.frame);
     }
     if !TAP.get().id.has_listeners() {
@@ -60,7 +60,7 @@ fn on_packet(turn: &mut Turn, list: ObjectSink, packet: PacketInfo) {
     list_objects(turn, Some(list), |plugin| {
         plugin.objects.on_tapped_frame(frame, &plugin.analysis);
     });
-    if !is_tshark() && !packet.is_first_pass() && frame == *LAST_FRAME.get(turn) {
+    if !is_tshark() && packet.is_visited() && frame == *LAST_FRAME.get(turn) {
         list_objects(turn, Some(list), |plugin| plugin.objects.finish(&plugin.analysis));
     }
 }

@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::io::{self, BufWriter, ErrorKind, Write};
 
-use kraft_analysis::{AnalysisScope, QueuedInput};
+use kraft_analysis::AnalysisScope;
 use kraft_diagnosis::AnalysisDepth;
 use kraft_protocol::bytes::Tape;
 use kraft_report::{EVENTS_TAP, HTML_TAP, JSON_TAP, NameMasker, REPORT_TAP, Report, Scope, Style, Tap, TapId};
@@ -15,13 +15,13 @@ use crate::epan::program::command_line::{EXPORTS, Export};
 use crate::epan::program::option_arguments::OptionArguments;
 use crate::epan::program::{demand, preferences, protocol};
 use crate::epan::state::plugin::Plugin;
-use crate::epan::state::session::{frame_of, with_plugin, with_session};
+use crate::epan::state::session::{AHEAD_OF, end_reading, frame_of, with_plugin};
 use crate::epan::wrappers::program::{flush_stdout, warn_in_tshark};
 use crate::epan::wrappers::taps::{self, Listener, StatisticsOption};
 use crate::epan::wrappers::{Global, PacketInfo, Turn};
 
-/// Whether the command line has asked for a report or a table.
-static PRINTS_REPORT: Global<bool> = Global::new();
+/// The reports and tables that the command line has asked for, and whether each has a filter.
+static REPORTS: Global<Vec<(TapId, bool)>> = Global::new();
 
 /// What an option prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +53,16 @@ const PREFIX: &str = "kraft,";
 /// mark the packets that are its evidence.
 #[inline]
 pub(crate) fn may_ask_for_report(turn: &Turn) -> bool {
-    *PRINTS_REPORT.get(turn) || demand::has_later_passes()
+    !REPORTS.get(turn).is_empty() || demand::has_later_passes()
+}
+
+/// The taps of those options. Returns `None` unless they all count every frame.
+pub(crate) fn unfiltered_reports(turn: &Turn) -> Option<Vec<TapId>> {
+    REPORTS
+        .get(turn)
+        .iter()
+        .map(|&(tap, has_filter)| (!has_filter).then_some(tap))
+        .collect()
 }
 
 /// Sets the depth of the analysis for the open file, before its first frame.
@@ -116,7 +125,7 @@ impl PrintedOption {
             }
             Output::Report(tap) => {
                 taps::listen(turn, tap_name, ReportPrinter { name, tap, arguments }, filter)?;
-                *PRINTS_REPORT.get(turn) = true;
+                REPORTS.get(turn).push((TapId::whole(tap), filter.is_some()));
             }
         }
         set_depth(turn);
@@ -178,21 +187,19 @@ struct ReportPrinter {
 
 impl Listener for ReportPrinter {
     fn on_packet(&self, turn: &mut Turn, packet: PacketInfo) -> bool {
-        let (tap, frame) = (self.tap, frame_of(turn, packet));
-        with_session(turn, |session| {
-            if session.is_behind() {
-                session.queue.batch.inputs.push(QueuedInput::Tapped { tap, frame });
-            } else {
-                let plugin = session.plugin();
-                plugin.taps.on_filter_match(TapId::whole(tap), frame, &plugin.analysis);
-            }
-        });
+        // If the analysis has read ahead of this frame, it has counted it, too.
+        if AHEAD_OF.get(turn).is_some() {
+            return true;
+        }
+        let (tap, frame) = (TapId::whole(self.tap), frame_of(turn, packet));
+        with_plugin(turn, |plugin| plugin.taps.on_filter_match(tap, frame, &plugin.analysis));
         true
     }
 
     /// Prints the report, or else says why it cannot.
     fn on_draw(&self, turn: &mut Turn) {
         flush_stdout();
+        end_reading(turn);
         let message = match with_plugin(turn, |plugin| self.print(&self.take_report(plugin)?)) {
             Some(Ok(())) => return,
             // A reader that has closed the pipe does not want more.

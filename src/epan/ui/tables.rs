@@ -99,12 +99,18 @@ pub(crate) fn has_listeners() -> bool {
 /// Call this for each frame with PDUs, or with findings about its connection. The first pass sees all frames in order.
 #[inline]
 pub(crate) fn tap_frame(turn: &Turn, packet: PacketInfo) {
-    if packet.is_first_pass() {
-        REFRESH.get(turn).last_counted_frame = packet.number();
+    if !packet.is_visited() {
+        count_frame(turn, packet.number());
     }
     if has_listeners() {
         TAP.get().queue(packet, ());
     }
+}
+
+/// For such a frame in the first pass, if no listener needs it.
+#[inline]
+pub(crate) fn count_frame(turn: &Turn, number: u32) {
+    REFRESH.get(turn).last_counted_frame = number;
 }
 
 /// Shows the rows of all windows, if that is due after this packet.

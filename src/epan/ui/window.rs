@@ -128,8 +128,9 @@ fn update(turn: &Turn, is_forced: bool) {
         return;
     }
     let report = with_plugin(turn, |plugin| {
-        // The report would be wrong if the window has seen fewer frames than the analysis.
-        if frame < plugin.frames.last_shown() {
+        // The report would be wrong if the window has seen fewer frames than the analysis. After Stop, the report says so.
+        let stopped_at = plugin.analysis.state().capture.coverage.stopped_at;
+        if frame < stopped_at.unwrap_or_else(|| plugin.frames.last_shown()) {
             return None;
         }
         let Some(tap) = plugin.taps.get_mut(TAP) else {

@@ -13,13 +13,14 @@ use std::pin::Pin;
 use std::ptr;
 use std::task::{Context, Poll, Waker};
 
+use kraft_net::IpHeader;
 use kraft_protocol::bytes::ByteRange;
 
 use super::buffer::Buffer;
 use super::caller::{Caller, CallingLayer, TcpInfo};
 use super::conversation::TcpState;
 use super::exception::Exception;
-use super::packet::{PacketInfo, Tree};
+use super::packet::{Address, PacketInfo, PacketSlot, Tree};
 use super::sys;
 use super::turn::{Stateless, Turn, enter};
 
@@ -54,6 +55,8 @@ pub(crate) struct Call<'p> {
     data: *mut c_void,
     raw: *mut sys::kraft_call,
 }
+
+static HIDDEN_TREE: PacketSlot<*mut sys::proto_tree> = PacketSlot::new();
 
 /// The arguments of an action.
 struct Action {
@@ -95,11 +98,33 @@ impl<'p> Call<'p> {
         unsafe { Caller::of(self.packet, ptr::null_mut()) }
     }
 
-    /// For a dissector in the table `ip.proto`: the identification in the header of IPv4, or 0.
+    /// For a dissector in the table `ip.proto`: the header of IP. Returns `None` for any other network layer.
     #[inline]
-    pub(crate) fn ipv4_id(&self) -> u16 {
+    pub(crate) fn ip_header(&self) -> Option<IpHeader> {
+        let [source, destination] = Address::ips(self.packet.addresses())?;
         // SAFETY: whoever uses that table passes null or the header of IP, as TCP's own dissector assumes.
-        unsafe { sys::kraft_ipv4_id(self.data) }
+        let id = unsafe { sys::kraft_ipv4_id(self.data) };
+        Some(IpHeader {
+            source,
+            destination,
+            id,
+        })
+    }
+
+    /// Keeps the tree from the dissectors that this one calls, until one of the plugin's [restores](Self::restore_tree) it.
+    #[inline]
+    pub(crate) fn hide_tree(&mut self) {
+        if let Some(tree) = self.tree.take() {
+            HIDDEN_TREE.insert(self.packet, tree.0.as_ptr());
+        }
+    }
+
+    #[inline]
+    pub(crate) fn restore_tree(&mut self) {
+        if let Some(hidden) = HIDDEN_TREE.get(self.packet) {
+            // SAFETY: it is a tree of this packet.
+            self.tree = unsafe { Tree::new(hidden.get()) };
+        }
     }
 
     /// For a heuristic that TLS has called: makes it call a dissector for the rest of the session.

@@ -43,6 +43,9 @@ impl DissectorFunction {
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Dissector(NonNull<sys::dissector_handle>);
 
+// SAFETY: a handle is never freed or changed. The thread that reads ahead only copies it into a script.
+unsafe impl Send for Dissector {}
+
 impl Dissector {
     fn new(raw: sys::dissector_handle_t) -> Option<Dissector> {
         NonNull::new(raw).map(Dissector)

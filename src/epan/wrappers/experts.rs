@@ -10,6 +10,7 @@ use super::fields::HeaderField;
 use super::protocol::Protocol;
 use super::sys;
 use super::text::leak;
+use super::threads::assert_epan_thread;
 
 /// The severity of an expert item in epan. The default is below all others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,9 +29,32 @@ impl SeverityLevel {
 
 /// A registered expert item. epan and the user's preferences may change its settings.
 #[derive(Clone, Copy)]
-pub(crate) struct RegisteredExpert(*mut sys::ei_register_info);
+pub(crate) struct RegisteredExpert {
+    raw: *mut sys::ei_register_info,
+    /// Its severity and whether it is referenced, if it does not follow epan.
+    frozen: Option<(SeverityLevel, bool)>,
+}
+
+// SAFETY: registered items are never freed. Only epan's thread reads what it changes of them, which a debug build checks.
+unsafe impl Send for RegisteredExpert {}
+// SAFETY: as above.
+unsafe impl Sync for RegisteredExpert {}
 
 impl RegisteredExpert {
+    /// A copy that keeps the current settings, on any thread.
+    pub(crate) fn frozen(self) -> RegisteredExpert {
+        RegisteredExpert {
+            frozen: Some((self.severity(), self.is_referenced())),
+            ..self
+        }
+    }
+
+    /// Whether a filter, column or output option names its field.
+    pub(crate) fn is_referenced(self) -> bool {
+        self.frozen
+            .map_or_else(|| self.hf().is_referenced(), |(_, is_referenced)| is_referenced)
+    }
+
     /// Registers expert items, and returns them in the same order.
     pub(crate) fn register(infos: &[&ExpertInfo]) -> Result<Vec<RegisteredExpert>, Exception> {
         register(
@@ -44,19 +68,23 @@ impl RegisteredExpert {
     /// The identifier that epan's functions need.
     pub(super) fn ids(self) -> *mut sys::expert_field {
         // SAFETY: registered items are never freed.
-        unsafe { (*self.0).ids }
+        unsafe { (*self.raw).ids }
     }
 
     /// The filter field of the expert item.
     pub(crate) fn hf(self) -> HeaderField {
         // SAFETY: registered items are never freed, and epan has registered this field.
-        HeaderField(unsafe { &raw const (*self.0).eiinfo.hf_info.hfinfo })
+        HeaderField(unsafe { &raw const (*self.raw).eiinfo.hf_info.hfinfo })
     }
 
     /// Users can change it.
     pub(crate) fn severity(self) -> SeverityLevel {
+        if let Some((severity, _)) = self.frozen {
+            return severity;
+        }
+        assert_epan_thread();
         // SAFETY: registered items are never freed.
-        SeverityLevel(unsafe { (*self.0).eiinfo.severity })
+        SeverityLevel(unsafe { (*self.raw).eiinfo.severity })
     }
 }
 
@@ -66,7 +94,12 @@ fn register(items: Vec<sys::ei_register_info>) -> Result<Vec<RegisteredExpert>, 
     // SAFETY: the array and everything in it are leaked, and the indexes are valid.
     unsafe {
         catching(|caught| sys::kraft_try_register_experts(Protocol::own().0, first, count as c_int, caught))?;
-        Ok((0..count).map(|index| RegisteredExpert(first.add(index))).collect())
+        Ok((0..count)
+            .map(|index| RegisteredExpert {
+                raw: first.add(index),
+                frozen: None,
+            })
+            .collect())
     }
 }
 
@@ -127,7 +160,7 @@ impl ExpertRow {
             let buffer = &mut *self.summary;
             buffer[bytes.len()] = 0;
             buffer[..bytes.len()].copy_from_slice(bytes);
-            (*self.expert.0).eiinfo.severity = severity.0;
+            (*self.expert.raw).eiinfo.severity = severity.0;
         }
         self.expert
     }

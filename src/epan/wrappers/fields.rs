@@ -10,10 +10,24 @@ use super::exception::{Exception, catching};
 use super::protocol::Protocol;
 use super::sys;
 use super::text::{borrow, c_string};
+use super::threads::assert_epan_thread;
 
 /// A registered field or protocol, which Wireshark's code calls an `hf`. It points to memory that is never freed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct HeaderField(pub(super) *const sys::header_field_info);
+
+// SAFETY: of a field, epan only changes whether it is referenced. Only its own thread reads that, which a debug build checks.
+unsafe impl Send for HeaderField {}
+// SAFETY: as above.
+unsafe impl Sync for HeaderField {}
+
+/// Reads a member of a field. epan changes one of them, so there is never a reference to it.
+macro_rules! member {
+    ($field:expr, $name:ident) => {
+        // SAFETY: registered fields are never freed.
+        unsafe { (*$field.0).$name }
+    };
+}
 
 impl HeaderField {
     /// Looks up a field or a protocol of any dissector.
@@ -33,7 +47,7 @@ impl HeaderField {
     pub(crate) fn of_protocols(first: Protocol, last: Protocol) -> impl Iterator<Item = HeaderField> {
         // Fields and protocols are numbered together, in the order of their registration.
         let all = (first.0..=last.0).map(|id| HeaderField::of_protocol(Protocol(id)));
-        all.filter(|field| field.info().parent < 0)
+        all.filter(|field| member!(field, parent) < 0)
     }
 
     /// All fields of a protocol.
@@ -49,32 +63,32 @@ impl HeaderField {
     }
 
     #[inline]
-    fn info(self) -> &'static sys::header_field_info {
-        // SAFETY: registered fields are never freed. epan only changes them between packets, and no reference lasts that long.
-        unsafe { &*self.0 }
+    fn reference_type(self) -> sys::hf_ref_type {
+        assert_epan_thread();
+        member!(self, ref_type)
     }
 
     #[inline]
     pub(super) fn id(self) -> c_int {
-        self.info().id
+        member!(self, id)
     }
 
     /// The name that filters use.
     pub(crate) fn name(self) -> &'static CStr {
         // SAFETY: the name lives as long as the field.
-        unsafe { borrow(self.info().abbrev) }
+        unsafe { borrow((*self.0).abbrev) }
     }
 
     /// Whether a filter, column or output option needs this field. If so, its item is needed even if the tree is not visible.
     #[inline]
     pub(crate) fn is_referenced(self) -> bool {
-        self.info().ref_type != sys::HF_REF_TYPE_NONE
+        self.reference_type() != sys::HF_REF_TYPE_NONE
     }
 
     /// For a protocol: whether it is named itself, and not only one of its fields.
     #[inline]
     pub(crate) fn is_named(self) -> bool {
-        self.info().ref_type > sys::HF_REF_TYPE_INDIRECT
+        self.reference_type() > sys::HF_REF_TYPE_INDIRECT
     }
 
     /// Marks all fields with its name as referenced, as epan does for those of a filter. epan removes the marks after each
@@ -99,7 +113,7 @@ impl HeaderField {
     /// The type of the field, which determines the function that adds an item.
     #[inline]
     pub(super) fn kind(self) -> sys::ftenum {
-        self.info().type_
+        member!(self, type_)
     }
 
     /// Whether the value is a number, a link, a string or bytes, and the field has that type. A secret is empty bytes.
@@ -120,17 +134,38 @@ impl HeaderField {
 
 /// A list of fields of which only matters whether any is referenced.
 #[derive(Default)]
-pub(crate) struct FieldSet(Vec<*const sys::hf_ref_type>);
+pub(crate) struct FieldSet {
+    flags: Vec<*const sys::hf_ref_type>,
+    /// Whether all flags are constants.
+    is_frozen: bool,
+}
+
+// SAFETY: the flags are never freed. Only epan's thread reads those that it changes, which a debug build checks.
+unsafe impl Send for FieldSet {}
+// SAFETY: as above.
+unsafe impl Sync for FieldSet {}
 
 impl FieldSet {
+    /// A copy that keeps saying what is referenced now, on any thread.
+    pub(crate) fn frozen(&self) -> FieldSet {
+        let mut copy = FieldSet {
+            flags: Vec::with_capacity(self.flags.len()),
+            is_frozen: true,
+        };
+        for index in 0..self.flags.len() {
+            copy.push_constant(self.is_referenced_at(index));
+        }
+        copy
+    }
+
     pub(crate) fn push(&mut self, field: HeaderField) {
         // SAFETY: registered fields are never freed.
-        self.0.push(unsafe { &raw const (*field.0).ref_type });
+        self.flags.push(unsafe { &raw const (*field.0).ref_type });
     }
 
     /// Adds an entry that always counts as referenced, or never.
     pub(crate) fn push_constant(&mut self, is_referenced: bool) {
-        self.0.push(if is_referenced {
+        self.flags.push(if is_referenced {
             &sys::HF_REF_TYPE_DIRECT
         } else {
             &sys::HF_REF_TYPE_NONE
@@ -139,14 +174,22 @@ impl FieldSet {
 
     #[inline]
     pub(crate) fn is_any_referenced(&self) -> bool {
-        self.is_referenced_in(0..self.0.len())
+        self.is_referenced_in(0..self.flags.len())
+    }
+
+    #[inline]
+    pub(crate) fn is_referenced_at(&self, index: usize) -> bool {
+        self.is_referenced_in(index..index + 1)
     }
 
     /// Whether any of these entries is referenced. Nearly always, none is, so it is faster to read all than to stop early.
     #[inline]
     pub(crate) fn is_referenced_in(&self, indexes: std::ops::Range<usize>) -> bool {
         const { assert!(sys::HF_REF_TYPE_NONE == 0) };
-        let flags = self.0.get(indexes).unwrap_or_default();
+        if !self.is_frozen {
+            assert_epan_thread();
+        }
+        let flags = self.flags.get(indexes).unwrap_or_default();
         // SAFETY: each flag is part of a registered field, or a constant.
         flags.iter().fold(0, |any, flag| any | unsafe { **flag }) != sys::HF_REF_TYPE_NONE
     }

@@ -2,7 +2,8 @@
 
 use std::ffi::{CStr, c_char, c_uint, c_void};
 use std::marker::PhantomData;
-use std::{mem, ptr};
+use std::mem;
+use std::ptr::{self, NonNull};
 
 use super::fields::HeaderField;
 use super::packet::PacketInfo;
@@ -127,6 +128,27 @@ impl<'t> CaptureFile<'t> {
         is_set(self.raw().redissecting)
     }
 
+    /// Whether Wireshark goes through the file in one go, and does not follow a live capture.
+    pub(crate) fn is_read_at_once(self) -> bool {
+        is_set(self.raw().read_lock)
+    }
+
+    /// Whether the frames differ from the file, because of a read filter, ignored packets, time references or shifted times.
+    pub(crate) fn has_altered_frames(self) -> bool {
+        let file = self.raw();
+        // A shift changes all frames, by an amount that is constant or grows with their time.
+        let mut ends = [1, file.count].into_iter().filter_map(|number| self.frame(number));
+        // SAFETY: the function only reads the frame.
+        let is_shifted = ends.any(|frame| unsafe { sys::kraft_is_time_shifted(frame) });
+        !file.rfcode.is_null() || file.ignored_count > 0 || file.ref_time_count > 0 || is_shifted
+    }
+
+    fn frame(self, number: u32) -> Option<*mut sys::frame_data> {
+        let frames = NonNull::new(self.raw().provider.frames)?;
+        // SAFETY: the function returns null for a frame that does not exist.
+        NonNull::new(unsafe { sys::frame_data_sequence_find(frames.as_ptr(), number) }).map(NonNull::as_ptr)
+    }
+
     /// Whether the file only holds a live capture.
     pub(crate) fn is_temporary(self) -> bool {
         is_set(self.raw().is_tempfile)
@@ -145,13 +167,9 @@ impl<'t> CaptureFile<'t> {
 
     /// Whether the display filter hides a frame.
     pub(crate) fn hides(self, number: u32) -> bool {
-        let frames = self.raw().provider.frames;
-        // SAFETY: the function returns null for a frame that does not exist.
-        !frames.is_null()
-            && unsafe {
-                let frame = sys::frame_data_sequence_find(frames, number);
-                !frame.is_null() && !sys::kraft_has_passed_filter(frame)
-            }
+        // SAFETY: the function only reads the frame.
+        self.frame(number)
+            .is_some_and(|frame| !unsafe { sys::kraft_has_passed_filter(frame) })
     }
 
     /// The filter for the value of the first item of a field in the selected packet. Returns `None` if there is no such item, or

@@ -2,8 +2,8 @@
 //!
 //! # Why they are safe
 //!
-//! - **Threads.** epan registers, dissects and draws in one thread. The worker only gets values that are `Send`, and calls no
-//!   function of this folder.
+//! - **Threads.** epan registers, dissects and draws in one thread. The thread that reads ahead only records a [`Script`].
+//!   It gets *frozen* copies of the flags that epan changes, and a debug build panics if it reads any other state of epan.
 //! - **Exceptions.** epan throws with `longjmp`, which must not cross a Rust frame. So `build.rs` only binds functions that do
 //!   not throw. Any other is an action of a [`Call`], a step of a [`Painting`], or has a `kraft_try_` function in C.
 //! - **Panics.** Each function that C calls runs its body with [`enter`](turn::enter).
@@ -30,6 +30,7 @@ mod objects;
 mod packet;
 mod painting;
 mod panics;
+mod playing;
 mod preferences;
 pub(super) mod program;
 mod protocol;
@@ -40,6 +41,7 @@ mod table_window;
 pub(super) mod taps;
 mod text;
 mod text_window;
+pub(super) mod threads;
 mod turn;
 
 pub(super) use self::buffer::Buffer;
@@ -52,10 +54,12 @@ pub(super) use self::experts::{ExpertRow, RegisteredExpert, SeverityLevel};
 pub(super) use self::fields::{FieldDescription, FieldSet, HeaderField, Subtree, register_fields};
 pub(super) use self::objects::{ExportedObject, ObjectSink, register_export_objects};
 pub(super) use self::packet::{Address, PacketInfo, PacketSlot, TextSlot, Tree};
-pub(super) use self::painting::{Item, MAX_LABEL_LEN, Painting, QueuedCall};
-pub(super) use self::panics::{catch_panic, panic_for_test};
+pub(super) use self::painting::{Item, MAX_LABEL_LEN, Painting};
+pub(super) use self::panics::{catch_panic, is_asked_by_test, panic_for_test};
+pub(super) use self::playing::{QueuedCall, Script};
 pub(super) use self::preferences::{
     FlagPreference, NumberPreference, PathPreference, PortsPreference, PreferenceModule, PreferenceTexts,
+    table_has_rows,
 };
 pub(super) use self::protocol::Protocol;
 pub(super) use self::statistics::{ResponseTimes, StatisticsTree, register_response_times, register_tree};

@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::ffi::{CStr, c_int, c_void};
 use std::marker::PhantomData;
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::{iter, ptr, slice};
 
 use kraft_protocol::util::{TimeDelta, Timestamp};
@@ -62,10 +63,13 @@ impl<'p> Address<'p> {
     }
 }
 
+static READ_AHEAD_UNTIL: AtomicU32 = AtomicU32::new(0);
+
 /// The packet that epan is dissecting.
 #[derive(Clone, Copy)]
 pub(crate) struct PacketInfo<'p> {
     pub(super) raw: *mut sys::packet_info,
+    is_visited: bool,
     is_first_pass: bool,
     lifetime: PhantomData<&'p ()>,
 }
@@ -83,12 +87,19 @@ impl<'p> PacketInfo<'p> {
     /// `raw` must be a packet that epan keeps for `'p`.
     #[inline]
     pub(super) unsafe fn new(raw: *mut sys::packet_info) -> PacketInfo<'p> {
+        // SAFETY: as the caller promises.
+        let (is_visited, number) = unsafe { (sys::kraft_is_visited(raw), (*raw).num) };
         PacketInfo {
             raw,
-            // SAFETY: as the caller promises.
-            is_first_pass: !unsafe { sys::kraft_is_visited(raw) },
+            is_visited,
+            is_first_pass: !is_visited && number > READ_AHEAD_UNTIL.load(Ordering::Relaxed),
             lifetime: PhantomData,
         }
+    }
+
+    /// Sets the last frame that the analysis has seen before epan.
+    pub(crate) fn set_read_ahead_until(frame: u32) {
+        READ_AHEAD_UNTIL.store(frame, Ordering::Relaxed);
     }
 
     /// The number of the frame as Wireshark shows it. Under a read filter, it is not unique.
@@ -97,9 +108,22 @@ impl<'p> PacketInfo<'p> {
         member!(self, num)
     }
 
+    /// Whether the frame is new, both to epan and to the analysis.
     #[inline]
     pub(crate) const fn is_first_pass(self) -> bool {
         self.is_first_pass
+    }
+
+    /// Whether epan has dissected the frame before.
+    #[inline]
+    pub(crate) const fn is_visited(self) -> bool {
+        self.is_visited
+    }
+
+    /// Whether the frame is only new to epan.
+    #[inline]
+    pub(crate) const fn is_read_ahead(self) -> bool {
+        !self.is_visited && !self.is_first_pass
     }
 
     /// The position of the frame in its file.
@@ -210,13 +234,7 @@ impl<'p> PacketInfo<'p> {
         unsafe { (*self.raw).current_proto = name.as_ptr() };
     }
 
-    /// Whether the current dissector may ask for more bytes.
-    #[inline]
-    pub(crate) fn can_reassemble(self) -> bool {
-        member!(self, can_desegment) != 0
-    }
-
-    /// Sets for how many further calls of dissectors that stays so.
+    /// Sets for how many further calls of dissectors they may ask for more bytes.
     pub(crate) fn allow_reassembly(self, calls: u16) {
         // SAFETY: the member is a number.
         unsafe { (*self.raw).can_desegment = calls };
@@ -286,12 +304,8 @@ impl<'p> PacketInfo<'p> {
 
     /// Makes Wireshark save an earlier frame together with this one. `frame` is the number that it shows.
     pub(crate) fn depend_on(self, frame: u32) {
-        #[cfg(since_4_2)]
-        let owner = member!(self, fd);
-        #[cfg(not(since_4_2))]
-        let owner = self.raw;
         // SAFETY: the function only adds the number to a list.
-        unsafe { sys::mark_frame_as_depended_upon(owner, frame) };
+        unsafe { sys::kraft_depend_on(self.raw, frame) };
     }
 
     /// The frames that this one depends on, unless Wireshark follows their dependencies itself, as it does from 4.2 on.

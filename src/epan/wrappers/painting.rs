@@ -11,99 +11,56 @@ use kraft_protocol::schema::FilterValue;
 use kraft_protocol::util::TimeDelta;
 
 use super::buffer::Buffer;
-use super::call::Call;
 use super::dissectors::Dissector;
 use super::exception::{Exception, catching};
 use super::experts::{RegisteredExpert, SeverityLevel};
 use super::fields::{HeaderField, Subtree};
-use super::packet::{PacketInfo, PacketSlot, Tree};
+use super::packet::{PacketInfo, PacketSlot};
 use super::protocol::Protocol;
 use super::steps::{BYTES, StepList, TREE, step};
 use super::sys;
 use super::text::to_nstime;
-use super::turn::{Global, Turn};
 
 /// The number of bytes of a label that Wireshark shows.
 pub(crate) const MAX_LABEL_LEN: usize = sys::ITEM_LABEL_LENGTH as usize;
 
+/// A subdissector that is to be called, with the numbers of its bytes and of its tree.
+pub(super) type NumberedCall = (Dissector, u32, u32);
+
 /// The memory that painting uses again and again.
 #[derive(Default)]
-struct Buffers {
-    steps: RefCell<StepList>,
+pub(super) struct Buffers {
+    pub(super) steps: RefCell<StepList>,
     /// The text that is being written.
     text: RefCell<String>,
-    /// Each subdissector that is to be called, with the numbers of its bytes and of its tree.
-    queued: RefCell<Vec<(Dissector, u32, u32)>>,
-}
-
-static BUFFERS: Global<Buffers> = Global::new();
-
-/// A subdissector that is to add children to an item.
-#[derive(Clone, Copy)]
-pub(crate) struct QueuedCall<'p> {
-    pub(crate) dissector: Dissector,
-    pub(crate) bytes: Buffer<'p>,
-    pub(crate) tree: Option<Tree<'p>>,
+    pub(super) queued: RefCell<Vec<NumberedCall>>,
 }
 
 /// The painting of one PDU or frame.
 pub(crate) struct Painting<'p> {
     buffers: &'p Buffers,
-    pub(crate) packet: PacketInfo<'p>,
-    /// The highest severity that the Expert column has had; `None` without that column, and before the first expert item.
+    /// `None` if the painting is recorded for a packet that epan has yet to read.
+    pub(crate) packet: Option<PacketInfo<'p>>,
+    /// The highest severity of its expert items.
     severity: Cell<Option<SeverityLevel>>,
 }
 
-impl Painting<'_> {
-    /// Paints `bytes` of the current packet. Returns the subdissectors that have to be called, or the first exception.
+impl Buffers {
+    /// Adds the steps of a painting. Returns the highest severity of its expert items.
     #[inline]
-    pub(crate) fn run<'p>(
-        call: &Call<'p>,
-        bytes: Buffer<'p>,
-        paint: impl FnOnce(&Painting),
-    ) -> Result<Vec<QueuedCall<'p>>, Exception> {
-        let mut buffers = BUFFERS.get(&call.turn);
-        buffers.queued.get_mut().clear();
-        // SAFETY: the pointers are those of the call. Only this file adds steps, with the numbers in items of this painting.
-        unsafe {
-            buffers
-                .steps
-                .get_mut()
-                .begin(call.packet.raw, Tree::raw(call.tree), bytes.raw);
-        };
+    pub(super) fn paint(&mut self, packet: Option<PacketInfo>, paint: impl FnOnce(&Painting)) -> Option<SeverityLevel> {
+        self.steps.get_mut().begin();
         let painting = Painting {
-            buffers: &buffers,
-            packet: call.packet,
+            buffers: self,
+            packet,
             severity: Cell::new(None),
         };
         paint(&painting);
-
-        let severity = painting.severity.get();
-        let Buffers { steps, queued, .. } = &mut *buffers;
-        let steps = steps.get_mut();
-        steps.complete()?;
-        if let Some(highest) = severity {
-            raise_shown_severity(call.packet, highest);
-        }
-        if queued.get_mut().is_empty() {
-            return Ok(Vec::new());
-        }
-        // SAFETY: all steps have run, and their results live as long as the packet.
-        let calls = queued.get_mut().drain(..).map(|(dissector, bytes, tree)| unsafe {
-            QueuedCall {
-                dissector,
-                bytes: Buffer::new(steps.result(bytes)),
-                tree: Tree::new(steps.result(tree)),
-            }
-        });
-        Ok(calls.collect())
+        painting.severity.get()
     }
+}
 
-    /// Frees the memory of painting.
-    pub(crate) fn release_memory(turn: &Turn) {
-        BUFFERS.take(turn);
-    }
-
+impl Painting<'_> {
     /// The parent of the protocols.
     #[inline]
     pub(crate) const fn root(&self) -> Item<'_> {
@@ -167,37 +124,17 @@ impl Painting<'_> {
         self.push(self.with_expert(step(sys::KRAFT_ADD_SEVERITY, TREE), expert));
     }
 
+    /// Makes Wireshark save an earlier frame together with this one. `frame` is the number that it shows.
+    pub(crate) fn depend_on(&self, frame: u32) {
+        let mut step = step(sys::KRAFT_DEPEND_ON, TREE);
+        step.value.integer = frame.into();
+        self.push(step);
+    }
+
     fn with_expert(&self, mut step: sys::kraft_step, expert: RegisteredExpert) -> sys::kraft_step {
-        if self.packet.has_expert_column() {
-            let earlier = self.severity.get().unwrap_or_else(|| shown_severity(self.packet));
-            self.severity.set(Some(earlier.max(expert.severity())));
-        }
+        self.severity.set(self.severity.get().max(Some(expert.severity())));
         step.value.expert = expert.ids();
         step
-    }
-}
-
-/// The severity in the Expert column.
-fn shown_severity(packet: PacketInfo) -> SeverityLevel {
-    // SAFETY: the packet has columns, and the text is null or ends with NUL.
-    unsafe {
-        let text = sys::col_get_text((*packet.raw).cinfo, sys::COL_EXPERT as c_int);
-        SeverityLevel(if text.is_null() {
-            0
-        } else {
-            sys::str_to_val(text, sys::kraft_severity_names(), 0) as c_int
-        })
-    }
-}
-
-/// epan shows the severity of the last expert item in the column. This restores an earlier one that is higher.
-fn raise_shown_severity(packet: PacketInfo, highest: SeverityLevel) {
-    // SAFETY: the packet has columns, and the name is null or static.
-    unsafe {
-        let name = sys::try_val_to_str(highest.0 as u32, sys::kraft_severity_names());
-        if highest > shown_severity(packet) && !name.is_null() {
-            sys::col_add_str((*packet.raw).cinfo, sys::COL_EXPERT as c_int, name);
-        }
     }
 }
 
@@ -326,17 +263,15 @@ impl<'p> Item<'p> {
     }
 
     /// Makes this item, and the children of the result, refer to a copy of their bytes in which `ranges` have the [`FILLER`].
-    /// Its value, which filters read, stays the same.
+    /// Its value, which filters read, stays the same. Panics if the painting is recorded.
     pub(crate) fn masked(self, ranges: &[ByteRange]) -> Item<'p> {
+        let packet = self.painting.packet.expect("a tree with bytes is not recorded");
         let mut steps = self.painting.buffers.steps.borrow_mut();
+        steps.run();
+        let target = &steps.target;
         // SAFETY: all steps have run, so the item is null or valid, and the buffer is valid.
-        let copy = steps.complete().and_then(|()| unsafe {
-            move_to_masked_copy(
-                steps.result(self.node),
-                steps.result(self.tvb),
-                ranges,
-                self.painting.packet,
-            )
+        let copy = target.check().and_then(|()| unsafe {
+            move_to_masked_copy(target.result(self.node), target.result(self.tvb), ranges, packet)
         });
         Item {
             tvb: steps.adopt(copy),

@@ -12,12 +12,15 @@ pub(crate) fn catch_panic<T>(body: impl FnOnce() -> T) -> Option<T> {
     catch_unwind(AssertUnwindSafe(body)).ok()
 }
 
-/// For tests: panics in a debug build if `KRAFT_TEST_PANIC` is set and the bytes contain `trigger`.
+/// For tests: whether this is a debug build, `KRAFT_TEST_PANIC` is set, and the bytes contain `trigger`.
+#[inline]
+pub(crate) fn is_asked_by_test(captured: &[u8], trigger: &[u8]) -> bool {
+    static IS_ENABLED: LazyLock<bool> = LazyLock::new(|| env::var_os("KRAFT_TEST_PANIC").is_some());
+    cfg!(debug_assertions) && *IS_ENABLED && captured.windows(trigger.len()).any(|window| window == trigger)
+}
+
+/// Panics if that is so.
 #[inline]
 pub(crate) fn panic_for_test(captured: &[u8], trigger: &[u8]) {
-    static IS_ENABLED: LazyLock<bool> = LazyLock::new(|| env::var_os("KRAFT_TEST_PANIC").is_some());
-    if cfg!(debug_assertions) && *IS_ENABLED {
-        let is_triggered = captured.windows(trigger.len()).any(|window| window == trigger);
-        assert!(!is_triggered, "as asked");
-    }
+    assert!(!is_asked_by_test(captured, trigger), "as asked");
 }

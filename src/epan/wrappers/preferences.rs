@@ -105,7 +105,14 @@ impl PreferenceModule {
         }))
     }
 
-    /// Turns such a preference on by default, if this Wireshark has it. The user's preferences are read later, and still apply.
+    /// Whether the user has given a preference of any type another value than its default.
+    pub(crate) fn is_changed(module: &CStr, name: &CStr) -> bool {
+        let preference = PreferenceModule::find(module).and_then(|module| module.preference(name));
+        // SAFETY: the function only reads the preference.
+        preference.is_some_and(|preference| !is_set(unsafe { sys::prefs_pref_is_default(preference) }))
+    }
+
+    /// Turns a yes or no on by default, if this Wireshark has it. The user's preferences are read later, and still apply.
     pub(crate) fn enable_by_default(self, name: &CStr) {
         let Some(preference) = self.preference(name) else {
             return;
@@ -120,6 +127,16 @@ impl PreferenceModule {
     pub(crate) fn ports(module: &CStr, name: &CStr) -> Vec<RangeInclusive<u16>> {
         // SAFETY: the function returns null, or a list of epan.
         unsafe { port_ranges(sys::prefs_get_range_value(module.as_ptr(), name.as_ptr())) }
+    }
+}
+
+/// Whether the user has filled the table of preferences that has this title.
+pub(crate) fn table_has_rows(title: &CStr) -> bool {
+    // SAFETY: the function returns null, or a table that is never freed and points to its number of rows.
+    unsafe {
+        sys::uat_get_table_by_name(title.as_ptr())
+            .as_ref()
+            .is_some_and(|table| *table.nrows_p > 0)
     }
 }
 

@@ -5,6 +5,7 @@ use std::ffi::{CStr, c_int};
 use super::exception::{Exception, NOT_THROWN};
 use super::sys;
 use super::text::{borrow, c_string};
+use super::threads::assert_epan_thread;
 use super::turn::{Stateless, Turn, enter};
 
 /// The version of the plugin in Wireshark's list of plugins.
@@ -102,6 +103,7 @@ pub(super) fn report_failure(_: &mut Turn, message: &str) {
 }
 
 fn report(function: unsafe extern "C" fn(*const std::ffi::c_char, ...), message: &str) {
+    assert_epan_thread();
     let text = c_string(&message.replace(char::is_control, "\u{fffd}"));
     // SAFETY: the format takes one text, and no program's handler throws.
     unsafe { function(c"%s".as_ptr(), text.as_ptr()) };
@@ -124,13 +126,4 @@ pub(crate) fn log(domain: &CStr, message: &str) {
 pub(crate) fn flush_stdout() {
     // SAFETY: the function only flushes a stream of the C library.
     unsafe { sys::kraft_flush_stdout() };
-}
-
-/// Keeps the current thread from preempting others when it wakes up. Its share of a CPU stays the same. Any thread may call this.
-pub(crate) fn avoid_preempting() {
-    // SAFETY: the parameter only has numbers, and is valid during the call. If the call fails, the thread keeps its policy.
-    #[cfg(target_os = "linux")]
-    unsafe {
-        libc::sched_setscheduler(0, libc::SCHED_BATCH, &std::mem::zeroed());
-    }
 }

@@ -1,13 +1,13 @@
 //! The protocols that epan knows, among them that of the plugin.
 
 use std::ffi::{CStr, c_int};
+use std::sync::OnceLock;
 
 use super::exception::{Exception, catching};
 use super::sys;
 use super::text::{copy, epan_string, is_set};
-use super::turn::Registered;
 
-static OWN: Registered<Protocol> = Registered::new();
+static OWN: OnceLock<Protocol> = OnceLock::new();
 
 /// A registered protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,14 +24,14 @@ impl Protocol {
         let id = catching(|caught| unsafe {
             sys::kraft_try_register_protocol(name.as_ptr(), short_name.as_ptr(), filter.as_ptr(), caught)
         })?;
-        OWN.set(Protocol(id));
+        OWN.get_or_init(|| Protocol(id));
         Ok(())
     }
 
     /// The protocol of the plugin.
     #[inline]
     pub(crate) fn own() -> Protocol {
-        *OWN.get()
+        *OWN.get().expect("epan registers the plugin before it uses it")
     }
 
     /// Looks up a protocol by the name that filters use.

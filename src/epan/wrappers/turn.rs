@@ -6,6 +6,7 @@ use std::mem;
 use std::sync::OnceLock;
 
 use super::panics::catch_panic;
+use super::threads::assert_epan_thread;
 
 /// One call from epan into the plugin.
 ///
@@ -76,7 +77,7 @@ fn create<T: Default>(state: &mut Option<T>) -> &mut T {
 /// What was registered with epan. It is set once, and never freed.
 pub(crate) struct Registered<T>(OnceLock<T>);
 
-// SAFETY: only epan's thread uses what was registered.
+// SAFETY: only epan's thread uses what was registered, which a debug build checks.
 unsafe impl<T> Sync for Registered<T> {}
 
 impl<T> Registered<T> {
@@ -92,12 +93,14 @@ impl<T> Registered<T> {
     /// Panics if it was not set.
     #[inline]
     pub(crate) fn get(&self) -> &T {
+        assert_epan_thread();
         self.0.get().expect("epan registers the plugin before it uses it")
     }
 
     /// For what can only be looked up when all plugins are registered.
     #[inline]
     pub(crate) fn get_or_init(&self, look_up: impl FnOnce() -> T) -> &T {
+        assert_epan_thread();
         self.0.get_or_init(look_up)
     }
 }

@@ -23,9 +23,29 @@ const PCAP_RECORD_HEADER: usize = 16;
 /// A function that gets each TLS key log between the packets.
 pub(crate) type SecretsHandler<'a> = dyn FnMut(&[u8]) + 'a;
 
+/// A source whose first bytes were read already.
+type Rewound<R> = io::Chain<io::Cursor<Vec<u8>>, R>;
+
+/// A source, with the decoder that it needs.
+enum Decompressed<R> {
+    Plain(Rewound<R>),
+    Gzip(Box<MultiGzDecoder<Rewound<R>>>),
+    Zstd(zstd::Decoder<'static, io::BufReader<Rewound<R>>>),
+}
+
+impl<R: Read> Read for Decompressed<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match self {
+            Decompressed::Plain(source) => source.read(buffer),
+            Decompressed::Gzip(source) => source.read(buffer),
+            Decompressed::Zstd(source) => source.read(buffer),
+        }
+    }
+}
+
 /// A cursor over the packets of a capture file.
-pub(crate) struct CaptureFile<'a> {
-    source: Box<dyn Read + 'a>,
+pub(crate) struct CaptureFile<R> {
+    source: Decompressed<R>,
     buffer: Vec<u8>,
     /// The part of `buffer` that is not parsed yet.
     unread: Range<usize>,
@@ -36,6 +56,8 @@ pub(crate) struct CaptureFile<'a> {
     current_bytes: Range<usize>,
     /// The number of frames so far that are no packets.
     pub(crate) other_frames: u32,
+    /// Whether a header or block that is no packet lies directly before the current packet.
+    pub(crate) follows_other_block: bool,
 }
 
 /// The kind of block that was parsed last.
@@ -45,12 +67,12 @@ enum ParsedBlock {
     EndOfFile,
 }
 
-impl<'a> CaptureFile<'a> {
+impl<R: Read> CaptureFile<R> {
     /// Reads the file header, and blocks until the source has delivered it.
     ///
     /// # Errors
     /// Fails if the source fails, or if it is not a capture file.
-    pub(crate) fn open(mut source: impl Read + 'a) -> io::Result<CaptureFile<'a>> {
+    pub(crate) fn open(mut source: R) -> io::Result<CaptureFile<R>> {
         let mut magic = Vec::new();
         retry_while_blocked(|| {
             let missing = 4 - magic.len() as u64;
@@ -58,10 +80,10 @@ impl<'a> CaptureFile<'a> {
         })?;
         let source = io::Cursor::new(magic.clone()).chain(source);
         let compression = Compression::of(&magic);
-        let source: Box<dyn Read> = match compression {
-            Some(Compression::Gzip) => Box::new(MultiGzDecoder::new(source)),
-            Some(Compression::Zstd) => Box::new(zstd::Decoder::new(source)?),
-            None => Box::new(source),
+        let source = match compression {
+            Some(Compression::Gzip) => Decompressed::Gzip(Box::new(MultiGzDecoder::new(source))),
+            Some(Compression::Zstd) => Decompressed::Zstd(zstd::Decoder::new(source)?),
+            None => Decompressed::Plain(source),
         };
 
         let mut file = CaptureFile {
@@ -77,6 +99,7 @@ impl<'a> CaptureFile<'a> {
             },
             current_bytes: 0..0,
             other_frames: 0,
+            follows_other_block: false,
         };
         match retry_while_blocked(|| file.next_block(&mut |_| {})) {
             Ok(ParsedBlock::Packet | ParsedBlock::Other) => Ok(file),
@@ -97,10 +120,11 @@ impl<'a> CaptureFile<'a> {
     /// # Errors
     /// Fails if the file is corrupt or the source fails. After [`ErrorKind::WouldBlock`], the call can be repeated.
     pub(crate) fn advance(&mut self, on_secrets: &mut SecretsHandler) -> io::Result<bool> {
+        self.follows_other_block = false;
         loop {
             match self.next_block(on_secrets)? {
                 ParsedBlock::Packet => return Ok(true),
-                ParsedBlock::Other => {}
+                ParsedBlock::Other => self.follows_other_block = true,
                 ParsedBlock::EndOfFile => return Ok(false),
             }
         }
@@ -109,6 +133,14 @@ impl<'a> CaptureFile<'a> {
     /// Whether the file has the only format that can contain secrets.
     pub(crate) const fn is_pcapng(&self) -> bool {
         matches!(self.format, FileFormat::PcapNg(_))
+    }
+
+    /// Whether all interfaces so far count whole nanoseconds since the Unix epoch.
+    pub(crate) fn has_plain_times(&self) -> bool {
+        match &self.format {
+            FileFormat::PcapNg(section) => section.has_plain_times(),
+            FileFormat::Unknown | FileFormat::Pcap(_) => true,
+        }
     }
 
     /// The packet that [`advance`](CaptureFile::advance) has moved to.

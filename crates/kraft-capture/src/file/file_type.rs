@@ -5,12 +5,15 @@ use kraft_protocol::decode::records::starts_like_batch;
 /// The number of bytes at the start of a file that tell its type.
 pub(crate) const SIGNATURE_LENGTH: usize = TAR_MAGIC_AT + TAR_MAGIC.len();
 
+/// The first bytes of an lz4 frame.
+pub(crate) const LZ4_MAGIC: &[u8] = b"\x04\x22\x4d\x18";
+
 const TAR_MAGIC: &[u8] = b"ustar";
 const TAR_MAGIC_AT: usize = 257;
 
 /// The first bytes of the compressed files that are not read, their format, and the command that unpacks them.
 const PACKED: [(&[u8], &str, &str); 9] = [
-    (b"\x04\x22\x4d\x18", "lz4", "lz4cat FILE"),
+    (LZ4_MAGIC, "lz4", "lz4cat FILE"),
     (b"\x02\x21\x4c\x18", "lz4", "lz4cat FILE"),
     (b"BZh", "bzip2", "bzcat FILE"),
     (b"\xfd7zXZ", "xz", "xzcat FILE"),

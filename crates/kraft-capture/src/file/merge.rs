@@ -128,13 +128,11 @@ impl<'a> MergedCaptures<'a> {
     fn open(&mut self, source: CaptureSource<'a>, index: u32) -> io::Result<()> {
         let name = source.name();
         let bytes_read = Rc::clone(&self.bytes_read);
-        let file = match source {
-            CaptureSource::File(file) => {
-                let inner = file.open()?;
-                CaptureFile::open(CountingReader { inner, bytes_read })?
-            }
-            CaptureSource::Stream(_, inner) => CaptureFile::open(CountingReader { inner, bytes_read })?,
+        let inner = match source {
+            CaptureSource::File(file) => Box::new(file.open()?),
+            CaptureSource::Stream(_, inner) => inner,
         };
+        let file = CaptureFile::open(CountingReader { inner, bytes_read })?;
         self.open.push(Box::new(OpenCapture {
             name,
             source: index,
@@ -305,7 +303,7 @@ struct OpenCapture<'a> {
     source: u32,
     /// The number of files that were opened before it.
     rank: u32,
-    file: CaptureFile<'a>,
+    file: CaptureFile<CountingReader<Box<dyn Read + 'a>>>,
     /// The number of packets that were read.
     packets: u64,
     /// Whether the file is at a packet that was not returned yet.

@@ -47,6 +47,7 @@ const MAX_INTERFACES: usize = 1 << 16;
 pub(crate) struct PcapNgSection {
     is_big_endian: bool,
     interfaces: Vec<Interface>,
+    has_unusual_clock: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -70,6 +71,11 @@ impl Interface {
 }
 
 impl PcapNgSection {
+    /// Whether all interfaces count whole nanoseconds since the Unix epoch.
+    pub(crate) const fn has_plain_times(&self) -> bool {
+        !self.has_unusual_clock
+    }
+
     /// Parses the block at the start of `bytes`. Returns the bytes after it, and the block.
     ///
     /// # Errors
@@ -80,7 +86,7 @@ impl PcapNgSection {
             let is_big_endian = start[8..] == BYTE_ORDER_MAGIC.to_be_bytes();
             *self = PcapNgSection {
                 is_big_endian,
-                interfaces: Vec::new(),
+                ..PcapNgSection::default()
             };
         }
 
@@ -104,7 +110,10 @@ impl PcapNgSection {
         match self.u32_at(block, 0)? {
             SECTION_HEADER_BLOCK if self.u32_at(body, 0)? != BYTE_ORDER_MAGIC => None,
             INTERFACE_DESCRIPTION_BLOCK => {
-                self.interfaces.push(self.parse_interface(body)?);
+                let interface = self.parse_interface(body)?;
+                self.has_unusual_clock |= interface.offset_secs != 0
+                    || !u64::from(NANOS_PER_SECOND).is_multiple_of(interface.ticks_per_second);
+                self.interfaces.push(interface);
                 if self.interfaces.len() > MAX_INTERFACES {
                     return None;
                 }

@@ -18,7 +18,9 @@ const PAYLOAD_LIMIT: usize = 1 << 24;
 /// How often a packet may have been fragmented: once by its sender, and once by each tunnel.
 const MAX_FRAGMENTATIONS: usize = 4;
 /// The maximum length in bytes of all headers before the packet inside an unknown tunnel.
-const MAX_TUNNEL_OVERHEAD: usize = 192;
+pub(super) const MAX_TUNNEL_OVERHEAD: usize = 192;
+/// The padding of a short Ethernet frame, and its checksum, in bytes.
+pub(super) const MAX_TRAILER_LENGTH: usize = 10;
 
 /// The protocol of the innermost payload of a packet.
 #[derive(Clone, Copy, Debug)]
@@ -219,9 +221,6 @@ fn may_be_kafka(segment: IpPayload, ports: &Ports) -> bool {
 /// The inner packet is not read, because the outer protocol may only carry a copy of it, as in packet sampling. The
 /// checks must be strict enough that billions of encrypted packets do not pass them by chance.
 fn contains_kafka_packet(bytes: &[u8], truncated_bytes: usize, ports: &Ports) -> bool {
-    /// The padding of a short Ethernet frame, and its checksum.
-    const MAX_TRAILER_LENGTH: usize = 10;
-
     for start in 0..bytes.len().min(MAX_TUNNEL_OVERHEAD) {
         let inner = &bytes[start..];
         let (header_length, protocol) = match *inner {

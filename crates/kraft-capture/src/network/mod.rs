@@ -4,3 +4,4 @@ mod fragments;
 pub(crate) mod layers;
 pub(crate) mod link;
 pub(crate) mod lookahead;
+pub(crate) mod outline;

@@ -31,6 +31,7 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
     }
     let mut list = NotReadList::of_traffic(analysis.state());
     list.entries.extend(resets);
+    list.entries.extend(describe_interruptions(analysis.state()));
     list.entries.extend(describe_oversized_messages(
         analysis.state().capture.coverage.oversized_messages,
     ));
@@ -83,6 +84,34 @@ pub fn describe_analysis_off(effect: &str) -> NotRead {
         "See Edit > Preferences > Protocols > KRaft (-o kraft.analyze:TRUE), and Analyze > Enabled Protocols \
          (--enable-protocol kraft)",
     )
+}
+
+/// The entry for a frame in which Wireshark has found something else than the plugin had read ahead.
+pub fn describe_misprediction(frame: u32) -> NotRead {
+    describe_once(
+        NotReadReason::Interrupted,
+        &format!(
+            "Frame {frame} is not what the KRaft plugin had read ahead, so messages from there on may be missing or wrong"
+        ),
+        "Open the file again. If it had not changed, turn off the preference kraft.read_ahead (-o kraft.read_ahead:FALSE), and \
+         please report this",
+    )
+}
+
+fn describe_interruptions(state: &State) -> impl Iterator<Item = NotRead> {
+    let coverage = &state.capture.coverage;
+    let stop = coverage.stopped_at.map(|frame| {
+        let text = format!(
+            "The reading was stopped after frame {frame}. The plugin had read ahead, so the diagnosis goes up to frame {}",
+            coverage.frames
+        );
+        describe_once(NotReadReason::Interrupted, &text, "Let the whole file be read, or run kraftshark on it")
+    });
+    coverage
+        .mispredicted_frame
+        .map(describe_misprediction)
+        .into_iter()
+        .chain(stop)
 }
 
 /// What an output loses when tshark resets its session.

@@ -58,4 +58,6 @@ pub enum NotReadReason {
     FileDamaged,
     /// The preference `kraft.analyze` of the plugin is off. Nothing was diagnosed or counted.
     AnalysisOff,
+    /// The plugin had read ahead, and Wireshark has then stopped, or found something else in the file.
+    Interrupted,
 }

@@ -37,6 +37,15 @@ pub(crate) struct Reordering {
     current: Option<Delivery>,
 }
 
+/// What has to be done with a segment besides passing it to TCP.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Disorder {
+    /// TCP must not reassemble the payload, which waits or is part of a delivery.
+    pub(crate) replaces_payload: bool,
+    /// The segment makes bytes readable.
+    has_deliveries: bool,
+}
+
 struct DisorderedStream {
     /// The index of the TCP connection. Its ports may be reused.
     index: u32,
@@ -57,21 +66,16 @@ impl Reordering {
     /// Whether the connection of a segment has an open hole, so that even an ACK may make bytes readable.
     #[inline]
     pub(crate) fn has_hole(&self, header: &TcpHeader) -> bool {
-        !self.streams.is_empty() && self.has_hole_in(StreamKey::of(header).0)
+        !self.streams.is_empty() && self.streams.contains_key(&StreamKey::of(header).0)
     }
 
-    pub(crate) fn has_hole_in(&self, key: StreamKey) -> bool {
-        self.streams.contains_key(&key)
-    }
-
-    /// Whether TCP must not reassemble the payload of the current segment.
-    pub(crate) const fn replaces_payload(&self) -> bool {
-        self.replaces_payload
-    }
-
-    /// Whether the current segment has made bytes readable.
-    pub(crate) fn has_deliveries(&self) -> bool {
-        !self.pending.is_empty()
+    /// That of the current segment.
+    #[inline]
+    pub(crate) fn disorder(&self) -> Disorder {
+        Disorder {
+            replaces_payload: self.replaces_payload,
+            has_deliveries: !self.pending.is_empty(),
+        }
     }
 
     /// Whether TCP is dissecting a delivery instead of the payload of the current segment.
@@ -89,7 +93,7 @@ impl Reordering {
         analysis: &Analysis,
     ) {
         self.replaces_payload = false;
-        if self.has_deliveries() {
+        if !self.pending.is_empty() {
             // TCP has thrown an exception for the last segment.
             self.pending.clear();
         }

@@ -20,6 +20,10 @@ pub struct Coverage {
     pub(crate) settled: ByteAccount,
     /// The number of times that tshark has discarded the analysis of earlier frames (`-b` or `-M`).
     pub session_resets: u64,
+    /// The last frame that Wireshark has read, if it has stopped there although the plugin had read ahead.
+    pub stopped_at: Option<u32>,
+    /// The frame in which Wireshark has found something else than the plugin had read ahead.
+    pub mispredicted_frame: Option<u32>,
     /// The kind of program that reads the capture.
     pub frontend: Frontend,
     /// How that program reassembles messages.

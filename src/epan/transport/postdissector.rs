@@ -4,17 +4,18 @@ use std::sync::Once;
 
 use kraft_protocol::util::Timestamp;
 
-use super::connections::has_connection;
-use super::needs::needs_whole_tree;
-use super::{queue, warnings};
+use crate::epan::ahead;
+use crate::epan::dissect::connections::has_connection;
+use crate::epan::dissect::needs::needs_whole_tree;
+use crate::epan::dissect::warnings;
 use crate::epan::fields::registry;
-use crate::epan::paint::{Needs, Packet, paint_connection, paint_marks};
+use crate::epan::paint::{self, Packet, paint_connection, paint_marks};
 use crate::epan::program::demand::TSHARK;
-use crate::epan::program::protocol::SHORT_NAME;
+use crate::epan::program::protocol::{self, SHORT_NAME};
 use crate::epan::state::plugin::Plugin;
-use crate::epan::state::session::{frame_ref_of, with_plugin, with_session};
+use crate::epan::state::session::{frame_ref_of, with_plugin};
 use crate::epan::ui::{marks, tables};
-use crate::epan::wrappers::{Call, Conversation, Exception, Global, Outcome, Painting, Turn};
+use crate::epan::wrappers::{Call, Conversation, DissectorFunction, Exception, Global, Outcome, Painting, Turn};
 
 /// Finds the time of the first frame. If a file begins with a frame without one, Wireshark 4.0 counts relative times from 1970.
 #[derive(Default)]
@@ -40,7 +41,26 @@ pub(super) fn forget_file(turn: &Turn) {
     START.take(turn);
 }
 
-pub(super) async fn dissect_frame(call: &mut Call<'_>) -> Outcome {
+pub(super) fn register() {
+    protocol::register_postdissector(DissectorFunction::new(dissect_frame));
+}
+
+async fn dissect_frame(call: &mut Call<'_>) -> Outcome {
+    if call.packet.is_visited() {
+        return end_frame(call).map(|()| 0);
+    }
+    allow_saving_as_dependency(call);
+    let result = if ahead::is_played(call) {
+        ahead::play_frame_end(call)
+    } else {
+        end_frame(call)
+    };
+    ahead::advance(call);
+    result.map(|()| 0)
+}
+
+/// For a frame whose end was not recorded.
+fn end_frame(call: &mut Call) -> Result<(), Exception> {
     static FIRST_FRAME: Once = Once::new();
 
     let (turn, packet) = (&call.turn, call.packet);
@@ -50,25 +70,15 @@ pub(super) async fn dissect_frame(call: &mut Call<'_>) -> Outcome {
         let start = packet
             .has_time()
             .then(|| START.get(turn).at_frame(frame.time, packet.relative_time().0));
-        if let Some(start) = start
-            && queue::may_queue(call)
-        {
-            queue::end_frame(call, frame, start)?;
-            // The frame may turn out to have findings.
-            tables::tap_frame(turn, packet);
-            return Ok(0);
-        }
         if start.is_none() && packet.number() == 1 {
             START.get(turn).is_untimed = true;
         }
-        with_session(turn, |session| {
-            session.queue.forget_positions();
-            match start {
-                Some(start) => session.plugin().analysis.on_frame(frame, start),
-                None => session.plugin().analysis.on_untimed_frame(frame.frame),
-            }
+        with_plugin(turn, |plugin| match start {
+            Some(start) => plugin.analysis.on_frame(frame, start),
+            None => plugin.analysis.on_untimed_frame(frame.frame),
         });
-        allow_saving_as_dependency(call);
+    } else if packet.is_read_ahead() {
+        with_plugin(turn, |plugin| plugin.analysis.on_stop(frame.frame));
     }
 
     let frame = frame.frame;
@@ -93,7 +103,7 @@ pub(super) async fn dissect_frame(call: &mut Call<'_>) -> Outcome {
             paint_marks(packet, &plugin.analysis, &plugin.marks);
         })?;
     }
-    Ok(0)
+    Ok(())
 }
 
 /// From 4.4 on, a new frame counts as displayed. tshark never corrects that, and so does not save it when a displayed frame
@@ -110,21 +120,12 @@ fn allow_saving_as_dependency(call: &Call) {
 }
 
 fn paint_frame(call: &Call, frame: u32, paint: fn(&Packet, &Plugin)) -> Result<(), Exception> {
-    let needs = &Needs {
-        whole_tree: needs_whole_tree(call),
-        ..Needs::default()
-    };
+    let whole_tree = needs_whole_tree(call);
     call.packet.set_current_protocol(SHORT_NAME);
     Painting::run(call, call.bytes, |painting| {
-        let packet = Packet {
-            painting,
-            needs,
-            registry: registry(),
-            frame,
-            ordinal: 0,
-            captured_length: 0,
-        };
-        with_plugin(&call.turn, |plugin| paint(&packet, plugin));
+        paint::paint_frame(painting, frame, whole_tree, registry(), |packet| {
+            with_plugin(&call.turn, |plugin| paint(packet, plugin));
+        });
     })?;
     Ok(())
 }
