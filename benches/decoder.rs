@@ -1,7 +1,7 @@
 //! Benchmarks of the decoder, compared with `kafka-protocol` for the same messages.
 //!
 //! `cargo bench --no-default-features --features bench --bench decoder` runs all benchmarks. To run some of them, add a
-//! part of their name (`-- tape`). `docs/performance.md` describes the groups and the results.
+//! part of their name (`-- tape`). `docs/development/benchmarks.md` has the command.
 
 use std::hint::black_box;
 use std::time::Duration;

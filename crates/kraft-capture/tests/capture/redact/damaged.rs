@@ -149,7 +149,7 @@ fn leaked_bytes(capture: &[u8], extract: &[u8]) -> BTreeMap<usize, usize> {
     counts
 }
 
-/// The leaks that remain are those that docs/sharing.md describes.
+/// The leaks that remain are those that docs/reference/extract.md describes.
 #[test]
 fn one_wrong_byte_does_not_reveal_a_secret() {
     let mut leaks = String::new();
