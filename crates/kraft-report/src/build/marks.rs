@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use foldhash::{HashMap, HashSet};
+use foldhash::HashSet;
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{Diagnosis, EntryGroup, JudgedEpisode, LoggedFinding, PduOrFrame, Sentence};
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, Severity};
@@ -111,7 +111,7 @@ impl Marks {
         let diagnosis = Diagnosis::new(&judged, analysis.state());
         let [problems, warnings, ..] = entry_lists(&diagnosis, analysis.state(), Some(log), &mut EntryRoom::new());
 
-        let logged = logged_frames(analysis);
+        let logged = LoggedFrames::new(analysis);
         let sections = diagnosis.sections().into_iter().zip([&problems, &warnings]);
         let entries = sections.flat_map(|(groups, entries)| groups.iter().zip(entries));
         let mut evidence = Vec::new();
@@ -149,19 +149,25 @@ impl Marks {
     }
 }
 
-/// The frames in which each finding has occurred.
-type LoggedFrames = HashMap<FindingId, Vec<u32>>;
+/// Each finding with each frame in which it has occurred, sorted by finding. That takes far less memory than a map of lists.
+struct LoggedFrames(Vec<(FindingId, u32)>);
 
-fn logged_frames(analysis: &Analysis) -> LoggedFrames {
-    let mut logged = LoggedFrames::default();
-    for (place, finding) in analysis.engine().log.occurrences() {
-        let frame = match place {
-            PduOrFrame::Pdu(pdu) => analysis.state().capture.pdus.frame(pdu),
-            PduOrFrame::Frame(frame) => Some(frame),
+impl LoggedFrames {
+    fn new(analysis: &Analysis) -> LoggedFrames {
+        let with_frame = |(place, finding)| match place {
+            PduOrFrame::Pdu(pdu) => Some((finding, analysis.state().capture.pdus.frame(pdu)?)),
+            PduOrFrame::Frame(frame) => Some((finding, frame)),
         };
-        logged.entry(finding).or_default().extend(frame);
+        let mut all = Vec::from_iter(analysis.engine().log.occurrences().filter_map(with_frame));
+        all.sort_by_key(|(finding, _)| *finding);
+        LoggedFrames(all)
     }
-    logged
+
+    fn of(&self, id: FindingId) -> Vec<u32> {
+        let start = self.0.partition_point(|(finding, _)| *finding < id);
+        let own = self.0[start..].iter().take_while(|(finding, _)| *finding == id);
+        own.map(|(_, frame)| *frame).collect()
+    }
 }
 
 /// The proof, the citations and the occurrences of the entry at `index`, with both halves of each exchange.
@@ -207,8 +213,8 @@ fn marked_frames(
         let reason = words(&reason_of_occurrence(member));
         // Many members may share a finding.
         let id = member.episode.failure.earlier_cause().unwrap_or(member.headline.id);
-        let of_finding = if findings.insert(id) { logged.get(&id) } else { None };
-        for frame in occurrences(member, observed, of_finding.map_or(&[], Vec::as_slice), entry) {
+        let of_finding = if findings.insert(id) { logged.of(id) } else { Vec::new() };
+        for frame in occurrences(member, observed, &of_finding, entry) {
             mark(frame, &reason);
             messages.extend(pdus.in_frame(frame));
         }
