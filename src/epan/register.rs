@@ -80,4 +80,5 @@ fn forget_file(turn: &Turn) {
 fn on_shutdown(turn: &mut Turn) {
     ahead::stop(turn);
     ui::window::on_shutdown(turn);
+    ui::options::on_shutdown(turn);
 }

@@ -191,16 +191,29 @@ fn it_changes_nothing_around_faults_of_framing() {
         writer.send(&mut connection, End::Server, &produce::response(9, id, 1));
     }
     let file = tshark().write("ahead-with-faults.pcap", &writer.finish());
-    for preference in [
-        "kraft.analyze:TRUE",
-        "kraft.analyze:FALSE",
-        "tcp.analyze_sequence_numbers:FALSE",
-    ] {
+    for preference in ["kraft.analyze:TRUE", "kraft.analyze:FALSE"] {
         for options in [TWO_PASSES, ONE_PASS] {
             let frames = compare(&file, &[options, &["-o", preference]].concat()).frames;
             assert!(frames > 120, "{preference}: {frames}");
         }
     }
+}
+
+/// The capture lacks nearly 4 GiB, so that Wireshark's numbers wrap around inside a request, and then reach earlier ones again.
+#[test]
+fn it_changes_nothing_if_sequence_numbers_wrap_around() {
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(50_000, 9092);
+    for id in 0..120 {
+        if [20, 30, 40, 50].contains(&id) {
+            connection.lose(End::Client, (1 << 30) - 50_000);
+        }
+        for part in produce::request(9, id, "shop", 3000).chunks(1000) {
+            writer.send(&mut connection, End::Client, part);
+        }
+        writer.send(&mut connection, End::Server, &produce::response(9, id, 1));
+    }
+    assert!(compare(&tshark().write("wrapping.pcap", &writer.finish()), ONE_PASS).frames > 200);
 }
 
 /// A Metadata response advertises a port. There, the server sends some bytes before the first request, which has two segments.
@@ -313,6 +326,8 @@ fn it_is_off_if_wireshark_may_skip_frames_or_pass_on_other_bytes() {
         &["-o", "tcp.desegment_tcp_streams:FALSE"],
         &["-o", "tcp.reassemble_out_of_order:TRUE"],
         &["-o", "tcp.check_checksum:TRUE"],
+        &["-o", "tcp.relative_sequence_numbers:FALSE"],
+        &["-o", "tcp.analyze_sequence_numbers:FALSE"],
         &["-o", "tcp.try_heuristic_first:TRUE"],
         &["-q", "-z", "kraft,report,frame.number < 900"],
         &["-q", "-z", "kraft,records"],

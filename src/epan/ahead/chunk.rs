@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::ops::Range;
 
 use foldhash::fast::FixedState;
+use kraft_capture::{InnerPayload, PacketContent};
 use kraft_net::{IpHeader, SeqRange};
 use kraft_protocol::util::FrameRef;
 
@@ -27,7 +28,7 @@ impl Chunk {
     /// Only the last frame may be another one.
     pub(super) fn whole_frames(&self) -> &[PredictedFrame] {
         match &self.frames[..] {
-            [others @ .., last] if !last.is_whole => others,
+            [others @ .., last] if last.progress != Progress::Whole => others,
             all => all,
         }
     }
@@ -40,13 +41,21 @@ impl Chunk {
     }
 }
 
+/// How much of a frame the analysis has got ahead of epan.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Progress {
+    Nothing,
+    /// Only the header of TCP. That ends the run, and epan's thread does the rest of the frame.
+    Header,
+    Whole,
+}
+
 pub(super) struct PredictedFrame {
     pub(super) at: FrameRef,
     /// What the gate of TCP or DNS gets; `None` if neither is called.
     pub(super) digest: Option<Digest>,
     pub(super) hint: Hint,
-    /// False if the analysis has only got the header of TCP. The run then ends, and epan's thread does the rest of the frame.
-    pub(super) is_whole: bool,
+    pub(super) progress: Progress,
     /// Whether TCP calls no other dissector than the plugin's, and reassembles nothing.
     pub(super) is_simple: bool,
     /// Whether tables count it.
@@ -70,6 +79,20 @@ pub(super) struct PredictedPayload {
 pub(super) struct Digest(u64);
 
 impl Digest {
+    /// What the gates will get for a packet of the file.
+    #[inline]
+    pub(super) fn of_content(at: FrameRef, content: &PacketContent) -> Option<Digest> {
+        match *content {
+            PacketContent::Tcp(InnerPayload { ip, captured, length }) => {
+                Some(Digest::of_segment(at, ip, captured, length))
+            }
+            PacketContent::Dns(InnerPayload { ip, captured, .. }) => {
+                Some(Digest::of_dns_message(at, [ip.source, ip.destination], captured))
+            }
+            PacketContent::Other => None,
+        }
+    }
+
     #[inline]
     pub(super) fn of_segment(at: FrameRef, ip: IpHeader, captured: &[u8], length: u32) -> Digest {
         Digest(FixedState::default().hash_one((

@@ -49,7 +49,9 @@ impl Demand {
     /// Returns `None` if a script could not do what this call needs, or if it is not certain what TCP passes on.
     pub(super) fn of(call: &Call) -> Option<Demand> {
         let (turn, needs) = (&call.turn, needs_of(call, false));
-        let is_tcp_usual = SETTINGS.get(turn).tcp.lets_plugin_reorder()
+        let tcp = SETTINGS.get(turn).tcp;
+        let is_tcp_usual = tcp.lets_plugin_reorder()
+            && tcp.has_relative_sequences
             && !ROUTING_PREFERENCES
                 .iter()
                 .any(|[module, name]| PreferenceModule::is_changed(module, name));

@@ -6,7 +6,7 @@ use std::ops::Range;
 use kraft_net::length_by_prefix;
 
 use super::chunk::Digest;
-use super::cursor::CURSOR;
+use super::pass::CURSOR;
 use crate::epan::dissect::bytes::is_one_pdu;
 use crate::epan::dissect::{simple_frames, subdissectors};
 use crate::epan::program::preferences::preferences;

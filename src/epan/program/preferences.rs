@@ -128,7 +128,7 @@ pub(crate) struct TcpPreferences {
     reassembles: bool,
     reassembles_out_of_order: bool,
     checks_checksums: bool,
-    has_relative_sequences: bool,
+    pub(crate) has_relative_sequences: bool,
 }
 
 impl TcpPreferences {

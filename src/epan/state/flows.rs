@@ -18,6 +18,10 @@ use kraft_state::State;
 /// The number of bytes of all PDUs together that are reassembled here as well as in Wireshark.
 const MAX_REASSEMBLED: usize = 24 << 20;
 
+/// The number of bytes after which a flow stays unknown. TCP fails to reassemble a PDU in which its sequence numbers wrap around,
+/// and then confuses new PDUs with old ones.
+const MAX_FLOW_BYTES: u32 = 0xf000_0000;
+
 /// A TCP segment as it was captured.
 pub(crate) struct WireSegment<'a> {
     pub(crate) header: TcpHeader,
@@ -92,6 +96,7 @@ impl Flows {
         match stream.connection {
             None if may_lead_to_kafka(segment, stream, tracked.sender) => self.doubt_current(state),
             Some(connection) if self.max_length.is_some() && stream.sidecar.is_none() => {
+                let is_long = stream.tcp.sent[tracked.sender].bytes() > MAX_FLOW_BYTES.into();
                 let is_in_order =
                     !tracked.is_repeated() && !tracked.is_skipped && !tracked.analysis.payload.is_disordered();
                 self.follow(
@@ -100,7 +105,7 @@ impl Flows {
                         connection,
                         side: tracked.sender,
                     },
-                    is_left_alone && is_in_order,
+                    is_left_alone && is_in_order && !is_long,
                 );
             }
             _ => {}
@@ -206,8 +211,12 @@ impl Flows {
         Some((sender, payloads))
     }
 
-    /// The flow after bytes that begin with a PDU. Returns `None` if their last PDU has no valid size, or is too long to hold.
+    /// The flow after bytes that begin with a PDU. Returns `None` if their last PDU has no valid size, or is too long to hold, or if
+    /// TCP's numbers are about to wrap around.
     fn flow_after(&self, passed: &Segment, base: u32, next: u32) -> Option<Flow> {
+        if next.wrapping_sub(base) > MAX_FLOW_BYTES {
+            return None;
+        }
         let incomplete = &passed.captured[passed.whole_pdus().map(<[u8]>::len).sum()..];
         let mut flow = Flow {
             base,

@@ -46,6 +46,10 @@ pub(super) fn register() {
     }
 }
 
+pub(crate) fn on_shutdown(turn: &Turn) {
+    REPORTS.take(turn);
+}
+
 /// What comes before the NAME.
 const PREFIX: &str = "kraft,";
 
