@@ -1,4 +1,4 @@
-"""Measures the CPU time of each feature, beside the best peer and the floor. docs/development/benchmarks.md explains the table."""
+"""Measures the CPU time of each feature, beside the best peer and the floor. See docs/development/benchmarks.md."""
 
 import argparse
 import math
