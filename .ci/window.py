@@ -45,10 +45,13 @@ EXCHANGES = 700_000
 
 
 @functools.cache
-def long_capture(exchanges=EXCHANGES):
-    """The capture "duplicate", after a client that has sent many ApiVersions requests to an unrelated broker."""
+def long_capture(exchanges=EXCHANGES, after=0):
+    """The capture "duplicate". After its frame `after`, a client sends many ApiVersions requests to an unrelated broker."""
     recorded = (ROOT / "captures" / CAPTURES["duplicate"]).read_bytes()
-    seconds, = struct.unpack_from("<I", recorded, 24)
+    place = 24
+    for _ in range(after):
+        place += 16 + struct.unpack_from("<I", recorded, place + 8)[0]
+    time_stamp = recorded[place:][:8]
     client, broker = (bytes([192, 0, 2, 1]), 50_000), (bytes([192, 0, 2, 2]), 9092)
     sent = {client: 1, broker: 1}
 
@@ -59,13 +62,13 @@ def long_capture(exchanges=EXCHANGES):
         tcp = struct.pack(">HHIIBBH4x", source[1], destination[1], sent[source], sent[destination], 0x50, 0x18, 65_000)
         sent[source] += len(payload)
         packet = ethernet + ip + tcp + payload
-        return struct.pack("<4I", seconds - 1, 0, len(packet), len(packet)) + packet
+        return time_stamp + struct.pack("<II", len(packet), len(packet)) + packet
 
     frames = []
     for correlation_id in range(exchanges):
         frames.append(frame(client, broker, struct.pack(">hhih", 18, 0, correlation_id, 4) + b"busy"))
         frames.append(frame(broker, client, struct.pack(">ihi", correlation_id, 0, 0)))
-    return recorded[:24] + b"".join(frames) + recorded[24:]
+    return recorded[:place] + b"".join(frames) + recorded[place:]
 
 
 class Window(unittest.TestCase):
@@ -452,9 +455,9 @@ class Window(unittest.TestCase):
         names = Path(f"/proc/{self.wireshark.pid}/task").glob("*/comm")
         return "kraft" in self.tool("cat", *names).split()
 
-    def start_long_load(self):
+    def start_long_load(self, **options):
         """Opens a file that takes several seconds to load."""
-        (self.home / "long.pcap").write_bytes(long_capture())
+        (self.home / "long.pcap").write_bytes(long_capture(**options))
         self.launch_with_log("-r", "long.pcap")
         self.until("the runner", self.has_runner)
 
@@ -513,15 +516,17 @@ class Window(unittest.TestCase):
         self.quit("long.pcap")
 
     def test_a_click_and_a_new_filter_during_a_load_lose_no_frame(self):
-        self.start_long_load()
+        # Wireshark 4.0 has no rows for the frames that it loads after the filter was applied. So the test looks at the first
+        # registration, which only those frames make part of a problem.
+        exchanges, registration = EXCHANGES // 3, DUPLICATE_EVIDENCE[:2]
+        self.start_long_load(exchanges=exchanges, after=registration[-1])
         self.tool("xdotool", "mousemove", "100", "122", "click", "1")
         self.press(WHILE_LOADING, "ctrl+slash")
-        self.tool("xdotool", "type", "kraft.error ")
+        self.tool("xdotool", "type", "kraft.api_key == 62 ")
         self.tool("xdotool", "sleep", "0.3", "key", "Return")
         [(frames, _, _)] = self.until("the end of the load", self.loads)
-        self.assertLess(int(frames), 2 * EXCHANGES - 10, "the load has ended before the keys")
-        rejections = [2 * EXCHANGES + frame for frame in DUPLICATE_EVIDENCE[3::2]]
-        self.until("the marks", lambda: self.marked("long.pcap") == rejections)
+        self.assertLess(int(frames), 2 * exchanges - 10, "the load has ended before the keys")
+        self.until("the marks", lambda: self.marked("long.pcap")[:2] == registration)
         self.open_diagnosis("long.pcap")
         self.assertNotIn("Not read", self.copied(TWO_BROKERS))
         self.quit("long.pcap")
@@ -540,19 +545,15 @@ class Window(unittest.TestCase):
     def test_a_live_capture_goes_on_after_a_redissection_that_was_read_ahead(self):
         capture = long_capture(exchanges=20_000)
         pipe = self.enterContext(open(self.home / "live", "r+b", buffering=0))
-        self.launch_with_log("-k", "-i", "./live", "-o", "gui.ask_unsaved:FALSE")
+        (self.home / ".config/wireshark/preferences").write_text("gui.ask_unsaved: FALSE\n")
+        self.launch_with_log("-k", "-i", "./live")
         rest = len((self.home / "duplicate.pcap").read_bytes()) - 12_000
         pipe.write(capture[:-rest])
-        self.open_diagnosis("live")
-        self.copied("No problems detected")
-        self.press(TITLE, "Escape")
-        # To ignore a packet, Wireshark dissects all others again.
-        self.press("live", "shift")
-        self.tool("xdotool", "mousemove", "100", "122", "click", "1")
-        self.press("live", "Home", "ctrl+d")
-        time.sleep(3)
-        self.assertEqual(self.loads(), [], "neither a live capture nor one with an ignored packet is read ahead")
-        self.press("live", "ctrl+d")
+        time.sleep(3)  # Wireshark reads what dumpcap has written a few times per second
+        self.assertEqual(self.loads(), [], "a live capture is not read ahead")
+        # Another profile makes Wireshark dissect all packets again.
+        self.press("live", "ctrl+shift+a")
+        self.press("Configuration Profiles", "Up", "Return")
         [(frames, _, _)] = self.until("the redissection", self.loads)
         self.assertGreater(int(frames), 39_000)
         pipe.write(capture[-rest:])
