@@ -191,9 +191,11 @@ fn it_changes_nothing_around_faults_of_framing() {
         writer.send(&mut connection, End::Server, &produce::response(9, id, 1));
     }
     let file = tshark().write("ahead-with-faults.pcap", &writer.finish());
+    let one_cpu = ["taskset", "--cpu-list", &allowed_cpu()];
     for preference in ["kraft.analyze:TRUE", "kraft.analyze:FALSE"] {
         for options in [TWO_PASSES, ONE_PASS] {
-            let frames = compare(&file, &[options, &["-o", preference]].concat()).frames;
+            let options = [options, &["-o", preference]].concat();
+            let frames = compare_under(&[&one_cpu, &[]], &file, &options).frames;
             assert!(frames > 120, "{preference}: {frames}");
         }
     }
@@ -294,11 +296,13 @@ fn a_protocol_that_is_disabled_or_decoded_differently_is_left_to_wireshark() {
     let (steady, other) = (frames_in(&steady_connection(|_| "shop")), frames_in(&other.finish()));
     let mixed = |wrap: fn(&[u8]) -> Vec<u8>| {
         pcap(&replace_frames(&steady, |frame, index| {
-            let tunneled = other.get(usize::from(index) / 8).filter(|_| index % 8 == 7);
-            [frame.to_vec()]
-                .into_iter()
-                .chain(tunneled.map(|(_, inner)| wrap(inner)))
-                .collect()
+            let mut frames = vec![frame.to_vec()];
+            if index % 8 == 7
+                && let Some((_, inner)) = other.get(usize::from(index) / 8)
+            {
+                frames.push(wrap(inner));
+            }
+            frames
         }))
     };
     let usual = tshark().write("beside-vxlan.pcap", &mixed(vxlan));
