@@ -53,6 +53,7 @@ pub use model::cluster::broker::{
 pub use model::cluster::heartbeat::SessionEnd;
 pub use model::cluster::life_cycle::LifeCycleSteps;
 pub use model::cluster::log::FinalizedLevel;
+pub use model::cluster::log_transactions::{LogPart, LogTransactions, RecordFate};
 pub use model::cluster::node_state::{Attempts, ControllerRegistrations, NodeState, SnapshotFetch};
 pub use model::cluster::process::{BrokerProcess, MAX_BROKERS, MAX_PROCESSES, Stage};
 pub use model::cluster::quorum::{Leader, LeaderUpdate, LeaderlessPeriod, Quorum};

@@ -3,12 +3,16 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
+use foldhash::HashMap;
 use kraft_protocol::decode::records::{BatchHeader, RecordCursor};
 use kraft_protocol::decode::{log_record_type, visit_log_records};
-use kraft_protocol::util::limits;
 use kraft_state::facts::image::TransactionMark;
+use kraft_state::{LogPart, LogTransactions, RecordFate};
 
 use super::record::{Record, RecordStatus};
+
+/// The offsets of the records that do not count, in ascending order.
+type StatusRanges = Vec<(Range<i64>, RecordStatus)>;
 
 /// A batch of the metadata log.
 #[derive(Debug)]
@@ -18,8 +22,7 @@ pub(super) struct LogBatch {
     pub(super) origin: Box<Record>,
     /// False if it is only read for what it says about other batches.
     pub(super) is_selected: bool,
-    /// The offsets of the transactions that were aborted or have not ended.
-    marks: Vec<(Range<i64>, RecordStatus)>,
+    marks: StatusRanges,
 }
 
 impl LogBatch {
@@ -38,82 +41,86 @@ impl LogBatch {
         let (offsets, status) = self.marks.get(later)?;
         offsets.contains(&offset).then_some(*status)
     }
+}
 
-    fn offsets(&self) -> Range<i64> {
-        BatchHeader::parse(&self.bytes).map_or(0..0, |header| header.base_offset..header.next_offset)
+/// The records of a batch between two places at which transactions begin or end.
+#[derive(Debug)]
+struct BatchPiece {
+    batch_number: u64,
+    offsets: Range<i64>,
+    /// The batch itself, if this is its last piece.
+    batch: Option<LogBatch>,
+}
+
+/// The marks of the batches whose last piece still waits, by their numbers.
+#[derive(Debug, Default)]
+struct EarlierMarks(HashMap<u64, StatusRanges>);
+
+impl EarlierMarks {
+    /// Records the fate of a piece. With the last one, its batch is ready.
+    fn settle(&mut self, piece: BatchPiece, fate: RecordFate, ready: &mut VecDeque<LogBatch>) {
+        let status = match fate {
+            RecordFate::Applied => None,
+            RecordFate::Aborted => Some(RecordStatus::Aborted),
+            RecordFate::Undecided | RecordFate::Evicted => Some(RecordStatus::Uncommitted),
+        };
+        if let Some(status) = status {
+            let marks = self.0.entry(piece.batch_number).or_default();
+            marks.push((piece.offsets, status));
+        }
+        if let Some(mut batch) = piece.batch {
+            batch.marks = self.0.remove(&piece.batch_number).unwrap_or_default();
+            ready.push_back(batch);
+        }
     }
 }
 
-/// The batches of one log, from the start of its open transaction on.
+/// The batches of one log that wait for the end of a transaction.
 #[derive(Debug, Default)]
 pub(super) struct TransactionHold {
-    held: Vec<LogBatch>,
-    held_bytes: usize,
-    /// The offsets of the open transaction so far.
-    open: Option<Range<i64>>,
+    transactions: LogTransactions<BatchPiece>,
+    marks: EarlierMarks,
+    batch_count: u64,
     cursor: RecordCursor,
 }
 
 impl TransactionHold {
     /// Adds the next batch, and moves those to `ready` that need not wait.
     pub(super) fn add(&mut self, batch: LogBatch, ready: &mut VecDeque<LogBatch>) {
-        let offsets = batch.offsets();
-        // A node that catches up gets old batches between the new ones.
-        let continues = self.open.as_ref().is_none_or(|open| open.end == offsets.start);
-        let counts = continues && batch.origin.status != RecordStatus::Replaced;
-        let marks = if counts { self.marks_in(&batch) } else { Vec::new() };
-        self.held_bytes += batch.bytes.len() + size_of::<LogBatch>();
-        self.held.push(batch);
+        self.batch_count += 1;
+        let piece = |offsets, batch| BatchPiece {
+            batch_number: self.batch_count,
+            offsets,
+            batch,
+        };
+        let settle = |piece, fate| self.marks.settle(piece, fate, ready);
+        let size = batch.bytes.len() + size_of::<BatchPiece>() + size_of::<Record>();
+        let is_in_log = batch.origin.status != RecordStatus::Replaced;
+        let (Some(header), true) = (BatchHeader::parse(&batch.bytes), is_in_log) else {
+            return self.transactions.add_replaced(piece(0..0, Some(batch)), size, settle);
+        };
 
-        for (offset, mark) in marks {
-            let ended = self.open.take();
-            match (mark, ended) {
-                (TransactionMark::Begin, _) => self.open = Some(offset..offset),
-                (TransactionMark::Abort, Some(open)) => {
-                    self.mark(open.start..offset.saturating_add(1), RecordStatus::Aborted);
-                }
-                (TransactionMark::Abort | TransactionMark::End, _) => {}
-            }
-            // Only the new batch can belong to a later transaction.
-            let earlier = self.held.len() - 1;
-            ready.extend(self.held.drain(..earlier));
-            self.held_bytes = 0;
-        }
-        if let (Some(open), true) = (&mut self.open, counts) {
-            open.end = offsets.end;
-        }
-        if self.open.is_none() || self.held_bytes > limits::HELD_LOG_BYTES {
-            self.release(ready);
-        }
+        let offsets = header.base_offset..header.next_offset;
+        let mut parts = Vec::new();
+        let mut start = offsets.start;
+        // A malformed record is reported when its line is due.
+        visit_log_records(&header, &mut self.cursor, |offset, record| {
+            let Some(mark) = log_record_type(record, header.is_control).and_then(TransactionMark::of) else {
+                return;
+            };
+            // The record with the mark belongs to the transaction.
+            let end = offset.saturating_add((mark != TransactionMark::Begin).into());
+            parts.push(LogPart::Content(piece(start..end, None), size_of::<BatchPiece>()));
+            parts.push(LogPart::Mark(mark));
+            start = end;
+        });
+        let last = LogPart::Content(piece(start..offsets.end, Some(batch)), size);
+        self.transactions.add(offsets, parts.into_iter().chain([last]), settle);
     }
 
     /// Moves all batches to `ready`, although their transaction may not have ended.
     pub(super) fn release(&mut self, ready: &mut VecDeque<LogBatch>) {
-        if let Some(open) = self.open.clone() {
-            self.mark(open, RecordStatus::Uncommitted);
-        }
-        ready.extend(self.held.drain(..));
-        self.held_bytes = 0;
-    }
-
-    /// The records of a batch that begin or end a transaction, with their offsets.
-    fn marks_in(&mut self, batch: &LogBatch) -> Vec<(i64, TransactionMark)> {
-        let mut marks = Vec::new();
-        if let Some(header) = BatchHeader::parse(&batch.bytes) {
-            // A malformed record is reported when its line is due.
-            visit_log_records(&header, &mut self.cursor, |offset, record| {
-                let mark = log_record_type(record, header.is_control).and_then(TransactionMark::of);
-                marks.extend(mark.map(|mark| (offset, mark)));
-            });
-        }
-        marks
-    }
-
-    fn mark(&mut self, offsets: Range<i64>, status: RecordStatus) {
-        for batch in &mut self.held {
-            if batch.origin.status != RecordStatus::Replaced {
-                batch.marks.push((offsets.clone(), status));
-            }
-        }
+        self.transactions
+            .finish(|piece, fate| self.marks.settle(piece, fate, ready));
     }
 }

@@ -96,10 +96,13 @@ limits! {
         WAITING_REQUEST_BYTES: usize = 1_500_000_000, Bytes,
             "the Produce requests that wait for their responses in `records`",
             "the oldest are printed as unacknowledged";
-        // Only a migration from ZooKeeper has written larger transactions.
-        HELD_LOG_BYTES: usize = 64 << 20, Bytes,
-            "the records of the metadata log that wait for their commit, or for the end of their transaction",
-            "the oldest count as uncommitted";
+        // Each new one is compared with the others, and a working quorum has a few.
+        WAITING_LOG_BATCHES: usize = 1_000, Count,
+            "the batches of the metadata log that wait for their commit", "the oldest count as uncommitted";
+        HELD_LOG_BYTES: usize = 64 << 20, Bytes, "the size of those batches", "the oldest count as uncommitted";
+        // A migration from ZooKeeper writes all partitions in one transaction. This has room for five million.
+        METADATA_TRANSACTION_BYTES: usize = 1 << 30, Bytes,
+            "a transaction in the metadata log", "its earlier records count as uncommitted";
         QUEUED_MESSAGE_BYTES: usize = 256 << 20, Bytes,
             "the messages that the library holds while a request waits for its response",
             "the request is returned without it";

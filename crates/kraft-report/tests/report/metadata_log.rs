@@ -200,6 +200,38 @@ fn replaced_and_aborted_records_leave_no_trace_in_the_timeline_and_the_diagnosis
 }
 
 #[test]
+fn the_list_and_the_tables_agree_on_an_abort_after_a_gap_in_a_transaction() {
+    let mark = |mark, offset| batch_in_epoch(7, offset, &[record_of(mark, &json!({}))]);
+    let before_gap = [level(7, 0, 20), mark(&BEGIN_TRANSACTION_RECORD, 1), level(7, 2, 21)];
+    let after_gap = [
+        mark(&BEGIN_TRANSACTION_RECORD, 10),
+        level(7, 11, 22),
+        mark(&ABORT_TRANSACTION_RECORD, 12),
+    ];
+    let (lines, level) = list_and_level(&[served(7, 3, before_gap.concat()), served(7, 13, after_gap.concat())]);
+    assert_eq!(
+        (&*lines.join(", "), &*level),
+        (
+            "0 7 ok, 1 7 uncommitted, 2 7 uncommitted, 10 7 aborted, 11 7 aborted, 12 7 aborted",
+            "20"
+        )
+    );
+}
+
+#[test]
+fn a_batch_that_cannot_wait_for_its_commit_changes_no_table_and_counts_as_not_read() {
+    let waiting = (1..=limits::WAITING_LOG_BATCHES as i64 + 1).flat_map(|offset| level(7, offset, 21));
+    let responses = [served(7, 1, level(7, 0, 20)), served(7, 1, waiting.collect())];
+    let (lines, level) = list_and_level(&responses);
+    assert_eq!((&*lines[1], &*level), ("1 7 uncommitted", "20"));
+    let not_read = report_of(&capture_of(&responses)).not_read;
+    assert!(
+        not_read.iter().any(|entry| entry.to_string().contains("metadata")),
+        "{not_read:?}"
+    );
+}
+
+#[test]
 fn history_that_a_new_node_fetches_later_does_not_undo_newer_records() {
     let history = [level(7, 0, 20), level(7, 1, 21)].concat();
     let (lines, level) = list_and_level(&[served(7, 3, level(7, 2, 22)), served(7, 3, history)]);

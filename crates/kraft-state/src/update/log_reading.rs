@@ -6,6 +6,7 @@ use kraft_protocol::util::PduRef;
 
 use crate::facts::image::{LogFetch, MetadataChange, NodeRole, SnapshotPart};
 use crate::facts::{ClusterName, Facts, LogBatchInfo, LogEntry, LogUpdates};
+use crate::model::cluster::log_transactions::{LogPart, RecordFate};
 use crate::model::ids::ClusterKey;
 use crate::model::image::logged::{LoggedBatch, LoggedImage};
 use crate::model::image::replay::{FetchedBatch, SnapshotLoad};
@@ -69,12 +70,15 @@ impl LogReading {
         }
         let log = state.cluster.logs.entry(self.cluster);
         for SettledBatch { offsets, fate, content } in settled {
-            // A batch is only uncommitted here if too many were waiting. It counts, because it is never read again.
-            if fate == BatchFate::Replaced {
+            if fate == BatchFate::Uncommitted {
+                // Too many batches were waiting.
+                log.evicted += content.changes.len() as u64;
+            }
+            if fate != BatchFate::Committed {
                 continue;
             }
             let is_live = offsets.end > live_from;
-            let (run, is_latest) = log.run_of(offsets.start);
+            let is_latest = log.transactions.is_latest(offsets.start);
             let is_needed = |change: &MetadataChange| match change {
                 _ if content.is_control => false,
                 MetadataChange::Partition(_) | MetadataChange::Setting(_) => is_latest && is_live,
@@ -82,11 +86,14 @@ impl LogReading {
                 MetadataChange::Transaction(_) => true,
                 _ => is_always_needed(change),
             };
-            run.release(
-                offsets.clone(),
-                entries(&content, is_needed),
-                &mut self.updates.committed,
-            );
+            let parts = entries(&content, is_needed).map(|LogEntry { change, offset, batch }| {
+                LogPart::of(change, |change| LogEntry { change, offset, batch })
+            });
+            log.transactions.add(offsets.clone(), parts, |entry, fate| match fate {
+                RecordFate::Applied => self.updates.committed.push(entry),
+                RecordFate::Evicted => log.evicted += 1,
+                RecordFate::Aborted | RecordFate::Undecided => {}
+            });
             if self.keeps_image {
                 replay.settled.add(offsets, into_logged(content));
             }

@@ -57,19 +57,6 @@ impl TransactionMark {
         let (_, mark) = MARKS.into_iter().find(|(id, _)| *id == message.id)?;
         Some(mark)
     }
-
-    /// Begins or ends a transaction. `open` has the records of the open one. Returns those that this mark commits.
-    pub(crate) fn apply<T>(self, open: &mut Option<Vec<T>>) -> Vec<T> {
-        let held = open.take();
-        match self {
-            TransactionMark::Begin => {
-                *open = Some(Vec::new());
-                Vec::new()
-            }
-            TransactionMark::End => held.unwrap_or_default(),
-            TransactionMark::Abort => Vec::new(),
-        }
-    }
 }
 
 /// A change of a broker's registration. `None` stands for what stays.

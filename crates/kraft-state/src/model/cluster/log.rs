@@ -3,50 +3,12 @@
 //! It applies records in the order of their commits. Older ones, which a node that starts fetches later, only fill in what
 //! is unknown. The records of a snapshot describe the state at its end, so they all count as the last record before that.
 
-use std::ops::Range;
+use kraft_protocol::util::{BoundedMap, Name, PduId, Timestamp};
 
-use kraft_protocol::util::{BoundedMap, Name, PduId, Timestamp, limits};
-
+use super::log_transactions::LogTransactions;
 use crate::facts::LogEntry;
 use crate::facts::image::MetadataChange;
 use crate::facts::versions::MAX_FEATURES;
-
-/// Committed batches that follow each other, and the transaction that is open at their end.
-#[derive(Debug, Default)]
-pub(crate) struct BatchRun {
-    next_offset: i64,
-    transaction: Option<Vec<LogEntry>>,
-}
-
-impl BatchRun {
-    /// Adds those records of the next batch to `out` that no transaction holds back, or whose transaction it ends. A
-    /// transaction that is too large to hold is released in parts, before its outcome is known.
-    pub(crate) fn release(
-        &mut self,
-        offsets: Range<i64>,
-        entries: impl Iterator<Item = LogEntry>,
-        out: &mut Vec<LogEntry>,
-    ) {
-        if offsets.start != self.next_offset {
-            // The missing records may have ended it in either way.
-            self.transaction = None;
-        }
-        self.next_offset = offsets.end;
-        for entry in entries {
-            match (&entry.change, &mut self.transaction) {
-                (MetadataChange::Transaction(mark), open) => out.extend(mark.apply(open)),
-                (_, Some(held)) => {
-                    // The oldest go first, because a record that follows a later one only fills in what is unknown.
-                    if held.len() >= limits::UNANCHORED_CHANGES {
-                        out.append(held);
-                    }
-                    held.push(entry);
-                }
-                (_, None) => out.push(entry),
-            }
-        }
-    }
-}
 
 /// The finalized level of a feature.
 #[derive(Clone, Copy, Debug)]
@@ -61,9 +23,10 @@ pub struct FinalizedLevel {
 /// The content of a cluster's metadata log.
 #[derive(Debug, Default)]
 pub struct MetadataLog {
-    /// The batches at the end of the log, and the older ones that a node fetches meanwhile.
-    latest_run: BatchRun,
-    older_run: BatchRun,
+    /// The records that wait for the end of their transaction.
+    pub(crate) transactions: LogTransactions<LogEntry>,
+    /// The number of records that could not wait for that, or for their commit.
+    pub(crate) evicted: u64,
     /// The offset after the last record that was applied.
     next_offset: i64,
     /// Whether that record was part of a snapshot, so that more with its offset may follow.
@@ -85,15 +48,6 @@ pub struct MetadataLog {
 }
 
 impl MetadataLog {
-    /// The run that a committed batch belongs to, and whether that is the latest.
-    pub(crate) const fn run_of(&mut self, first_offset: i64) -> (&mut BatchRun, bool) {
-        if first_offset >= self.latest_run.next_offset {
-            (&mut self.latest_run, true)
-        } else {
-            (&mut self.older_run, false)
-        }
-    }
-
     /// Whether a record is later than those that were applied.
     const fn is_new(&self, entry: &LogEntry) -> bool {
         let continues_snapshot = entry.batch.is_in_snapshot && self.is_in_snapshot;
@@ -144,41 +98,5 @@ impl MetadataLog {
         let is_latest = position >= self.voters_at && self.is_new(entry);
         self.voters_at = self.voters_at.max(position);
         is_latest
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use kraft_protocol::util::PduRef;
-
-    use super::*;
-    use crate::facts::LogBatchInfo;
-    use crate::facts::image::TransactionMark;
-
-    #[test]
-    fn a_transaction_that_is_too_large_to_hold_keeps_the_order_of_its_records() {
-        let batch = LogBatchInfo {
-            epoch: 1,
-            offset: 0,
-            time_ms: 0,
-            is_in_snapshot: false,
-            response: PduRef {
-                pdu: PduId(1),
-                frame: 2,
-                time: Timestamp::from_secs(1),
-            },
-        };
-        let last = limits::UNANCHORED_CHANGES as i64 + 10;
-        let entries = (0..=last).map(|offset| {
-            let change = match offset {
-                0 => MetadataChange::Transaction(TransactionMark::Begin),
-                _ if offset == last => MetadataChange::Transaction(TransactionMark::End),
-                _ => MetadataChange::TopicRemoved([0; 16]),
-            };
-            LogEntry { change, offset, batch }
-        });
-        let mut released = Vec::new();
-        BatchRun::default().release(0..last + 1, entries, &mut released);
-        assert!(released.iter().map(|entry| entry.offset).eq(1..last));
     }
 }

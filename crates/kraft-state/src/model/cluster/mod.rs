@@ -8,13 +8,14 @@ pub(crate) mod life_cycle;
 pub(crate) mod listeners;
 pub(crate) mod log;
 pub(crate) mod log_fetch;
+pub(crate) mod log_transactions;
 pub(crate) mod node_state;
 pub(crate) mod process;
 pub(crate) mod quorum;
 pub(crate) mod quorum_node;
 pub(crate) mod quorums;
 
-use kraft_protocol::util::{BoundedMap, Endpoint, Overflow, PduId, TimeDelta};
+use kraft_protocol::util::{BoundedMap, Endpoint, Overflow, PduId, TimeDelta, limits};
 use smallvec::SmallVec;
 
 use self::activity::Activities;
@@ -79,7 +80,8 @@ impl ClusterState {
             + self.timeouts.overflow()
             + self.logs.overflow();
         for cluster in self.logs.values() {
-            count = count + cluster.feature_levels.overflow();
+            let records = Overflow::new(cluster.evicted, limits::WAITING_LOG_BATCHES);
+            count = count + cluster.feature_levels.overflow() + records;
         }
         for cluster in self.registrations.values() {
             count = count + cluster.directories.overflow();

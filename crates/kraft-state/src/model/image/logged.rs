@@ -13,6 +13,7 @@ use crate::facts::NO_LEADER;
 use crate::facts::image::{BrokerUpdate, MetadataChange, NodeRole, PartitionUpdate, Placement, VoterIds};
 use crate::facts::versions::MAX_FEATURES;
 use crate::model::cluster::broker::BrokerStatus;
+use crate::model::cluster::log_transactions::{LogPart, LogTransactions, RecordFate};
 
 /// The changes in one batch.
 #[derive(Clone, Debug)]
@@ -48,7 +49,7 @@ pub struct LoggedImage {
     /// The partitions that have eligible leaders, by their topic's name. Few do, and a record may clear them all.
     with_eligible: HashMap<Option<Name>, HashSet<([u8; 16], i32)>>,
     /// The changes of the open transaction, each with its frame.
-    transaction: Option<Vec<(MetadataChange, u32)>>,
+    transactions: LogTransactions<(MetadataChange, u32)>,
 }
 
 impl LoggedImage {
@@ -66,13 +67,11 @@ impl LoggedImage {
     pub fn apply_batch(&mut self, offsets: Range<i64>, batch: LoggedBatch) {
         if offsets.start > self.next_offset {
             self.gaps += 1;
-            // The missing records may have ended it in either way.
-            self.transaction = None;
         }
         let is_new = offsets.start >= self.next_offset;
         self.next_offset = self.next_offset.max(offsets.end);
         if is_new {
-            self.apply_changes(batch);
+            self.apply_changes(offsets, batch);
         }
     }
 
@@ -83,7 +82,7 @@ impl LoggedImage {
             .changes
             .iter()
             .any(|(_, change)| matches!(change, MetadataChange::BrokerRegistered(..)));
-        self.apply_changes(batch);
+        self.apply_changes(end_offset..end_offset, batch);
         if has_brokers {
             for node in self.nodes.0.values_mut() {
                 node.is_starting = false;
@@ -91,23 +90,23 @@ impl LoggedImage {
         }
     }
 
-    fn apply_changes(&mut self, LoggedBatch { changes, frame }: LoggedBatch) {
+    fn apply_changes(&mut self, offsets: Range<i64>, LoggedBatch { changes, frame }: LoggedBatch) {
+        let parts = changes
+            .into_iter()
+            .map(|(_, change)| LogPart::of(change, |change| (change, frame)));
         let mut failed_over = Vec::new();
-        for (_, change) in changes {
-            if self.gaps > 0 && self.transaction.is_none() {
-                self.follow_failover(&change, &mut failed_over, frame);
-            }
-            match (change, &mut self.transaction) {
-                (MetadataChange::Transaction(mark), open) => {
-                    for (change, frame) in mark.apply(open) {
-                        self.apply(change, frame);
-                    }
+        let mut transactions = std::mem::take(&mut self.transactions);
+        transactions.add(offsets, parts, |(change, frame), fate| match fate {
+            RecordFate::Applied => {
+                if self.gaps > 0 {
+                    self.follow_failover(&change, &mut failed_over, frame);
                 }
-                (change, Some(held)) if held.len() < 2 * limits::PARTITIONS => held.push((change, frame)),
-                (_, Some(_)) => self.topics.overflows += 1,
-                (change, None) => self.apply(change, frame),
+                self.apply(change, frame);
             }
-        }
+            RecordFate::Evicted => self.topics.overflows += 1,
+            RecordFate::Aborted | RecordFate::Undecided => {}
+        });
+        self.transactions = transactions;
     }
 
     /// Finds the partitions of a failed directory. The controller takes the broker out of each, and then lists the remaining

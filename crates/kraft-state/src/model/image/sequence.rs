@@ -11,8 +11,6 @@ use kraft_protocol::util::limits;
 
 use crate::facts::image::LogFetch;
 
-/// The maximum number of waiting batches. Each new one is compared with them, and a working quorum has a few.
-const MAX_WAITING: usize = 1_000;
 /// The maximum number of epochs, and of separate ranges of offsets, that are remembered.
 const MAX_RANGES: usize = 100_000;
 
@@ -200,7 +198,8 @@ impl<T> LogSequence<T> {
     fn settle_until(&mut self, committed: i64, settle: &mut impl FnMut(SettledBatch<T>)) {
         self.high_watermark = self.high_watermark.max(committed);
         while let Some((&(offset, _), first)) = self.waiting.first_key_value() {
-            let is_full = self.waiting.len() > MAX_WAITING || self.waiting_bytes > limits::HELD_LOG_BYTES;
+            let is_full =
+                self.waiting.len() > limits::WAITING_LOG_BATCHES || self.waiting_bytes > limits::HELD_LOG_BYTES;
             let is_decided = if first.is_replaced() {
                 offset < self.high_watermark
             } else {
