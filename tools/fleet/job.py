@@ -67,7 +67,8 @@ def report_of(file, command, timeout):
     """What kraftshark says. If it cannot be started at all, that is not the fault of the file, and the job fails."""
     with source_of(file) as (argument, stream):
         try:
-            run = subprocess.run([*command, "--json", argument], stdin=stream, capture_output=True, timeout=timeout)
+            run = subprocess.run([*command, "--json", "--threads=1", argument], stdin=stream, capture_output=True,
+                                 timeout=timeout)
         except subprocess.TimeoutExpired:
             raise BadFile(f"Timeout: not read within {timeout} s") from None
         if run.returncode < 0:

@@ -34,7 +34,7 @@ pub(crate) type SchemaResult = Result<Schema, Arc<str>>;
 /// The user's schemas, and the types of those that have been parsed.
 #[derive(Debug)]
 pub(crate) struct Catalog {
-    pub(crate) sources: Sources,
+    pub(crate) sources: Arc<Sources>,
     pub(crate) table: TypeTable,
     pub(crate) protobuf: ProtobufTypes,
     /// The result for each source that has been parsed.
@@ -48,7 +48,7 @@ pub(crate) struct Catalog {
 }
 
 impl Catalog {
-    pub(crate) fn new(sources: Sources) -> Catalog {
+    pub(crate) fn new(sources: Arc<Sources>) -> Catalog {
         let mut table = TypeTable::default();
         Catalog {
             results: sources.ids().map(|_| None).collect(),

@@ -72,7 +72,7 @@ pub struct DatumDecoder {
 
 impl Default for DatumDecoder {
     fn default() -> DatumDecoder {
-        DatumDecoder::with_sources(None, Sources::default())
+        DatumDecoder::with_sources(None, Arc::default())
     }
 }
 
@@ -80,13 +80,13 @@ impl DatumDecoder {
     /// A decoder for the schemas in a file, or in a folder and below it. See also [`path_problem`](Self::path_problem).
     pub fn new(path: &Path) -> DatumDecoder {
         match read_schemas(path) {
-            Ok(sources) => DatumDecoder::with_sources(Some(path), sources),
+            Ok(sources) => DatumDecoder::with_sources(Some(path), sources.into()),
             Err(reason) => DatumDecoder {
                 path_problem: Some(DatumProblem::new(
                     None,
                     DatumCause::UnusablePath(format!("{} {reason}", path.display()).into()),
                 )),
-                ..DatumDecoder::with_sources(Some(path), Sources::default())
+                ..DatumDecoder::with_sources(Some(path), Arc::default())
             },
         }
     }
@@ -97,10 +97,18 @@ impl DatumDecoder {
         for (path, text) in files {
             sources.add_file(path, Ok(text));
         }
-        DatumDecoder::with_sources(Some(Path::new("")), sources)
+        DatumDecoder::with_sources(Some(Path::new("")), sources.into())
     }
 
-    fn with_sources(path: Option<&Path>, sources: Sources) -> DatumDecoder {
+    /// A decoder for another thread. It shares the texts of the schemas, and parses those that it needs.
+    pub fn fork(&self) -> DatumDecoder {
+        DatumDecoder {
+            path_problem: self.path_problem.clone(),
+            ..DatumDecoder::with_sources(self.path(), Arc::clone(&self.catalog.sources))
+        }
+    }
+
+    fn with_sources(path: Option<&Path>, sources: Arc<Sources>) -> DatumDecoder {
         DatumDecoder {
             path: path.map(Path::to_owned),
             path_problem: None,

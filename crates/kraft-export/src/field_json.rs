@@ -1,22 +1,23 @@
 //! Writes the header or the body of a message as JSON, directly from its tape. `kraft_protocol::encode` reads this form, so
 //! each byte that is not computed has a key, or is marked as hidden.
 
-use kraft_protocol::bytes::{FieldNode, FieldValue, TapeEvent, TapeNode, contains_hidden};
+use std::sync::Arc;
+
+use kraft_protocol::bytes::{FieldNode, FieldValue, TapeEvent, TapeNode, TapeNodes, contains_hidden};
 use kraft_protocol::decode::connect::batch_may_contain_secret;
 use kraft_protocol::decode::records::{CONTROL_VALUES, METADATA_RECORD, SET_ENTRY, batch_size};
 use kraft_protocol::decode::{ForwardedMessage, METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft_protocol::object_tree::field_name;
 use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{FieldContent, FieldType, FilterValue, header};
-use kraft_protocol::util::NameTable;
 use kraft_protocol::util::text::kafka_uuid;
 
 use super::json::{Base64, JsonWriter, lossy_text};
 
 /// Writes the fields of one message.
 pub(crate) struct FieldWriter<'a> {
-    /// The names of topic ids.
-    pub(crate) names: &'a NameTable,
+    /// Returns the name of a topic id.
+    pub(crate) topic_name: &'a dyn Fn([u8; 16]) -> Option<Arc<[u8]>>,
     /// The message in an Envelope.
     pub(crate) forwarded: Option<ForwardedMessage>,
 }
@@ -49,7 +50,7 @@ impl<'a> FieldWriter<'a> {
             FilterValue::Uuid(id) if node.spec().names == ValueNames::TopicIds => {
                 self.write_field(node, json.key(name));
                 json.key("topic_name");
-                match self.names.topic_text(id) {
+                match (self.topic_name)(id) {
                     Some(name) => json.value(&lossy_text(&name)),
                     None if id == METADATA_TOPIC_ID => json.value(&lossy_text(METADATA_TOPIC)),
                     None => json.value(&()),
@@ -123,6 +124,17 @@ impl<'a> FieldWriter<'a> {
             json.raw(b"}");
         }
         json.raw(b"]");
+    }
+
+    /// Adds the top-level field of a PDU whose message type passes a test, or else null.
+    pub(crate) fn write_part(&self, pdu: TapeNodes<'a>, is_wanted: impl Fn(u16) -> bool, json: &mut JsonWriter) {
+        match pdu
+            .fields()
+            .find(|part| part.id.is_root() && is_wanted(part.id.message))
+        {
+            Some(part) => self.write_field(&part, json),
+            None => json.value(&()),
+        }
     }
 
     /// Adds the value of a field.

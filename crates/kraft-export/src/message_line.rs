@@ -48,14 +48,12 @@ struct FaultJson {
 impl<'a> MessageLine<'a> {
     /// Writes the line of the packet list, or else that of JSON.
     pub(crate) fn write(&self, is_list: bool, buffers: &mut LineBuffers, out: &mut dyn Write) -> io::Result<()> {
-        let info = &mut buffers.info;
-        info.clear();
-        self.analysis
-            .annotate(self.dissection, self.pdu, self.tape)
-            .write_line(info);
+        let info = self.info(&mut buffers.info);
         if !is_list {
             let mut json = JsonWriter::new(out, &mut buffers.json);
-            self.write_json(info, &mut json);
+            self.write_start(info, &mut json);
+            self.write_body(&mut json);
+            self.write_end(&mut json);
             return json.finish();
         }
         let frame = self.pdu.frame.frame;
@@ -79,6 +77,26 @@ impl<'a> MessageLine<'a> {
             write!(out, "]")?;
         }
         writeln!(out)
+    }
+
+    /// Appends the line of JSON without the value of `body`. Returns the position in `out` at which that belongs.
+    pub(crate) fn write_without_body(&self, buffers: &mut LineBuffers, out: &mut Vec<u8>) -> io::Result<usize> {
+        let mut json = JsonWriter::new(out, &mut buffers.json);
+        self.write_start(self.info(&mut buffers.info), &mut json);
+        json.pause()?;
+        let body_at = out.len();
+        let mut json = JsonWriter::new(out, &mut buffers.json);
+        self.write_end(&mut json);
+        json.finish()?;
+        Ok(body_at)
+    }
+
+    fn info<'b>(&self, buffer: &'b mut String) -> &'b str {
+        buffer.clear();
+        self.analysis
+            .annotate(self.dissection, self.pdu, self.tape)
+            .write_line(buffer);
+        buffer
     }
 
     /// The sender and the receiver.
@@ -109,15 +127,12 @@ impl<'a> MessageLine<'a> {
 
     /// Adds the top-level field of the PDU whose message type passes a test, or else null.
     fn write_part(&self, is_wanted: impl Fn(u16) -> bool, json: &mut JsonWriter) {
-        let mut parts = self.tape.nodes(self.pdu.captured).fields();
+        let names = self.analysis.state().topic_names();
         let writer = FieldWriter {
-            names: self.analysis.state().topic_names(),
+            topic_name: &|id| names.topic_text(id),
             forwarded: self.dissection.inner,
         };
-        match parts.find(|part| part.id.is_root() && is_wanted(part.id.message)) {
-            Some(part) => writer.write_field(&part, json),
-            None => json.value(&()),
-        }
+        writer.write_part(self.tape.nodes(self.pdu.captured), is_wanted, json);
     }
 
     /// The client id of the request, also for its response.
@@ -170,7 +185,8 @@ impl<'a> MessageLine<'a> {
         faults
     }
 
-    fn write_json(&self, info: &str, json: &mut JsonWriter) {
+    /// Adds all that comes before the value of `body`.
+    fn write_start(&self, info: &str, json: &mut JsonWriter) {
         let MessageLine { dissection, pdu, .. } = *self;
         let [source, destination] = self.addresses();
         json.raw(b"{");
@@ -209,17 +225,19 @@ impl<'a> MessageLine<'a> {
         json.entry("size", &pdu.length);
         json.entry("topics", &self.topics());
         json.entry("info", info);
-        self.write_parts(json);
+        self.write_part(header::is_header, json.key("header"));
+        json.key("body");
+    }
+
+    fn write_body(&self, json: &mut JsonWriter) {
+        self.write_part(|id| self.dissection.body.is_some_and(|body| body.id == id), json);
+    }
+
+    /// Adds all that comes after the body.
+    fn write_end(&self, json: &mut JsonWriter) {
         json.entry("errors", &self.errors());
         self.write_deviations(json);
         json.raw(b"}");
-    }
-
-    /// Adds the header and the body.
-    fn write_parts(&self, json: &mut JsonWriter) {
-        self.write_part(header::is_header, json.key("header"));
-        let is_body = |id| self.dissection.body.is_some_and(|body| body.id == id);
-        self.write_part(is_body, json.key("body"));
     }
 
     /// Adds the keys that are needed to encode the message, but do not only describe it.
@@ -231,7 +249,8 @@ impl<'a> MessageLine<'a> {
         if let Some(layout) = self.dissection.older_layout() {
             json.entry("layout_version", &layout);
         }
-        self.write_parts(json);
+        self.write_part(header::is_header, json.key("header"));
+        self.write_body(json.key("body"));
     }
 
     /// Adds the faults, and what else keeps the fields from giving the bytes of the message.

@@ -40,7 +40,8 @@ pub mod thresholds;
 mod update;
 
 pub use model::capture::coverage::{
-    ByteAccount, Coverage, Frontend, Reassembly, Sightings, UnreadBytes, UnreadExample, UnreadReason, count_sighting,
+    ByteAccount, Coverage, Frontend, Reassembly, Sightings, UnreadBytes, UnreadExample, UnreadReason, add_sightings,
+    count_sighting,
 };
 pub use model::client::encrypted::{
     BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName, is_like_broker,

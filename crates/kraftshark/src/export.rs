@@ -135,7 +135,7 @@ pub(crate) fn run(
     if is_live(input) {
         pipe::catch_interrupts()?;
     }
-    let mut reader = reader_of(&input.files, &input.times, &input.auxiliary)?;
+    let mut reader = reader_of(&input.files, &input.times, &input.auxiliary)?.threads(input.threads.count());
     for &port in &input.port {
         reader = reader.port(port);
     }

@@ -129,6 +129,7 @@ fn run_capture(arguments: CaptureArguments) -> io::Result<ExitCode> {
         files: vec![arguments.file],
         options: arguments.options,
         follow: false,
+        threads: arguments::ThreadOption::default(),
         times: arguments::TimeOptions::default(),
         auxiliary: arguments::AuxiliaryFiles {
             topic_names: Vec::new(),

@@ -244,7 +244,7 @@ impl RecordPrinter {
         }
         flush_stdout();
         let mut out = BufWriter::new(io::stdout().lock());
-        self.export.write_records(state, &mut out)?;
+        self.export.write_records(true, state, &mut out)?;
         out.flush()
     }
 

@@ -57,6 +57,8 @@ impl PduObserver for RecordObserver {
 /// Take all records after each step. The memory is then bounded, however long the captures are.
 pub struct RecordReader<'a> {
     source: RecordSource<'a>,
+    /// Whether the last step has found no packet in a stream.
+    is_waiting: bool,
     is_finished: bool,
 }
 
@@ -69,6 +71,7 @@ impl<'a> RecordReader<'a> {
     pub(crate) fn new(pipeline: Pipeline<'a, RecordObserver>) -> RecordReader<'a> {
         RecordReader {
             source: RecordSource::Captures(Box::new(pipeline)),
+            is_waiting: false,
             is_finished: false,
         }
     }
@@ -76,6 +79,7 @@ impl<'a> RecordReader<'a> {
     pub(crate) fn of_log(log: LogRecords) -> RecordReader<'a> {
         RecordReader {
             source: RecordSource::Log(Box::new(log)),
+            is_waiting: false,
             is_finished: false,
         }
     }
@@ -100,6 +104,7 @@ impl<'a> RecordReader<'a> {
             RecordSource::Captures(pipeline) => pipeline.step(),
             RecordSource::Log(log) => log.step().map_or(ReadStep::End, ReadStep::Frame),
         };
+        self.is_waiting = step == ReadStep::WouldBlock;
         match step {
             ReadStep::Frame(_) => {}
             ReadStep::WouldBlock => {
@@ -141,11 +146,15 @@ impl<'a> RecordReader<'a> {
     /// Takes all records whose outcome is known, writes them like [`Record::write_json`] or as a
     /// [list](crate::Reader::list), and returns their number. This needs far less memory for Avro and Protobuf.
     ///
+    /// With several [threads](crate::Reader::threads), a later call may write and count some of them: at the latest the one after
+    /// a step without a frame.
+    ///
     /// # Errors
     /// If `out` cannot be written.
     pub fn write_records(&mut self, out: &mut impl io::Write) -> io::Result<u64> {
+        let is_urgent = self.is_waiting || self.is_finished;
         let (export, state) = self.export();
-        export.write_records(state, out)
+        export.write_records(is_urgent, state, out)
     }
 
     /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.

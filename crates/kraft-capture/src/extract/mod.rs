@@ -30,7 +30,7 @@ use self::comparison::Comparison;
 pub(crate) use self::inputs::PinnedInputs;
 pub(crate) use self::kept_names::NameCollector;
 pub(crate) use self::planner::ExtractPlanner;
-use self::redact::{FrameCleaner, Redactor};
+use self::redact::{FrameCleaner, RedactionStage};
 pub(crate) use self::replay::require_unbroken;
 use self::replay::{FrameSelection, Replay};
 pub use self::selection::ExtractTarget;
@@ -105,16 +105,14 @@ pub(crate) fn run(
     out: &mut dyn Write,
 ) -> io::Result<Extract> {
     let first_pass = pipeline.run(|progress, planner| {
-        if planner.redactor.as_ref().is_some_and(Redactor::has_failed) {
+        if planner.redactor.as_ref().is_some_and(|redactor| redactor.has_failed) {
             return ControlFlow::Break(());
         }
         on_progress(progress.as_pass(0))
     });
     let planner = &mut pipeline.processor.sink.observer;
     planner.map.resolve_fragments();
-    let redactor = planner.redactor.take();
-    let distorted_messages = redactor.as_ref().map_or(0, |redactor| redactor.messages.distorted);
-    let mut cleaner = redactor.map(Redactor::finish).transpose()?;
+    let (mut cleaner, distorted_messages) = planner.redactor.take().map(RedactionStage::finish).transpose()?.unzip();
     require_unbroken(first_pass)?;
     inputs.require_unchanged()?;
     pipeline.times.require_packets()?;
@@ -158,7 +156,7 @@ pub(crate) fn run(
         unchanged_names,
         sasl_users,
         has_unknown_sasl_user: map.sasl_users_of(is_written).any(BTreeSet::is_empty),
-        distorted_messages,
+        distorted_messages: distorted_messages.unwrap_or(0),
         name_map,
         source,
         problems,

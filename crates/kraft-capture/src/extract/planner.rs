@@ -12,7 +12,7 @@ use kraft_report::{TappedPdu, UnfilteredTap};
 
 use super::connection_map::ConnectionMap;
 use super::kept_names;
-use super::redact::Redactor;
+use super::redact::RedactionStage;
 use super::replay::{FrameSelection, fingerprint};
 use super::selection::ExtractTarget;
 use crate::file::packet::Packet;
@@ -30,17 +30,23 @@ pub(crate) struct ExtractPlanner {
     /// The TLS secrets, by the index of their TCP connection.
     secrets: HashMap<u32, SecretsId>,
     /// `None` if payloads are kept.
-    pub(super) redactor: Option<Redactor>,
+    pub(super) redactor: Option<RedactionStage>,
 }
 
 impl ExtractPlanner {
     /// Without a `cleaner`, the packets are copied. With one, this fails if no temporary file can be created.
-    pub(crate) fn new(target: &ExtractTarget, mut cleaner: Option<MessageCleaner>) -> io::Result<ExtractPlanner> {
+    pub(crate) fn new(
+        target: &ExtractTarget,
+        mut cleaner: Option<MessageCleaner>,
+        threads: usize,
+    ) -> io::Result<ExtractPlanner> {
         if let (ExtractTarget::Names(names), Some(cleaner)) = (target, &mut cleaner) {
             kept_names::keep_selected(names, &mut cleaner.pseudonyms);
         }
         Ok(ExtractPlanner {
-            redactor: cleaner.map(Redactor::new).transpose()?,
+            redactor: cleaner
+                .map(|cleaner| RedactionStage::new(cleaner, threads))
+                .transpose()?,
             ..ExtractPlanner::default()
         })
     }
@@ -74,7 +80,7 @@ impl PduObserver for ExtractPlanner {
     fn on_packet(&mut self, packet: &Packet) {
         self.fingerprints.push(fingerprint(packet));
         if let Some(redactor) = &mut self.redactor {
-            redactor.messages.pseudonyms.now = packet.time;
+            redactor.now = packet.time;
         }
     }
 

@@ -120,6 +120,19 @@ pub enum StreamBytes<'a> {
     },
 }
 
+impl<'a> StreamBytes<'a> {
+    /// The bytes themselves.
+    pub(crate) const fn content(&self) -> &'a [u8] {
+        match *self {
+            StreamBytes::Pdu(_, pdu, _) => pdu.captured,
+            StreamBytes::PduStart(content)
+            | StreamBytes::OtherProtocol(content)
+            | StreamBytes::TlsRecord(content)
+            | StreamBytes::OpenedRecord { content, .. } => content,
+        }
+    }
+}
+
 /// One direction of a TCP connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FlowId {

@@ -121,7 +121,7 @@ impl<'a, O: PduObserver> Pipeline<'a, O> {
     /// Reads all frames, or those until `on_progress` breaks. That function also sees the observer.
     pub(crate) fn run(
         &mut self,
-        mut on_progress: impl FnMut(ReaderProgress, &O) -> ControlFlow<()>,
+        mut on_progress: impl FnMut(ReaderProgress, &mut O) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
         loop {
             let step = self.step();
@@ -129,7 +129,7 @@ impl<'a, O: PduObserver> Pipeline<'a, O> {
                 return ControlFlow::Continue(());
             }
             let progress = ReaderProgress::of(&self.captures, step == ReadStep::WouldBlock);
-            if on_progress(progress, &self.processor.sink.observer).is_break() {
+            if on_progress(progress, &mut self.processor.sink.observer).is_break() {
                 self.processor.finish();
                 return ControlFlow::Break(());
             }

@@ -34,8 +34,16 @@ impl<'w> JsonWriter<'w> {
     ///
     /// # Errors
     /// If the output has failed, or a value could not be serialized.
-    pub(crate) fn finish(mut self) -> io::Result<()> {
+    pub(crate) fn finish(self) -> io::Result<()> {
         self.pending.push(b'\n');
+        self.pause()
+    }
+
+    /// Ends a part of a line, before or after a value. Another writer continues it.
+    ///
+    /// # Errors
+    /// As for [`finish`](Self::finish).
+    pub(crate) fn pause(mut self) -> io::Result<()> {
         self.pass_on();
         self.error.map_or(Ok(()), Err)
     }

@@ -28,29 +28,49 @@ pub(super) struct FirstSends {
     older: HashMap<u64, Timestamp>,
 }
 
-impl FirstSends {
-    /// Returns the time since a record was first sent; `None` for its first attempt, and if none was seen. A producer only
-    /// retries a record if it `expects_response`.
-    pub(super) fn delay_of(&mut self, record: &Record, expects_response: bool) -> Option<TimeDelta> {
+/// What identifies one attempt to send a record, or one delivery.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RecordSend {
+    by_offset: Option<u64>,
+    by_time: Option<u64>,
+    time: Timestamp,
+    direction: RecordDirection,
+    /// A producer only retries a record if it expects a response.
+    expects_response: bool,
+}
+
+impl RecordSend {
+    pub(super) fn of(record: &Record, expects_response: bool) -> RecordSend {
         let hasher = FixedState::default();
         let place = (&record.topic, &record.topic_id, record.partition);
         let content = hasher.hash_one((place, record.key.as_bytes(), record.payload.as_bytes()));
         let hash_of = |mark: RecordMark| hasher.hash_one((content, mark));
-        let by_offset = record.offset.map(RecordMark::Offset).map(hash_of);
-        let by_time = record.created_at.map(RecordMark::CreatedAt).map(hash_of);
+        RecordSend {
+            by_offset: record.offset.map(RecordMark::Offset).map(hash_of),
+            by_time: record.created_at.map(RecordMark::CreatedAt).map(hash_of),
+            time: record.time,
+            direction: record.direction,
+            expects_response,
+        }
+    }
+}
 
-        let first = match record.direction {
+impl FirstSends {
+    /// Returns the time since a record was first sent; `None` for its first attempt, and if none was seen.
+    pub(super) fn delay_of(&mut self, send: RecordSend) -> Option<TimeDelta> {
+        let RecordSend { by_offset, by_time, .. } = send;
+        let first = match send.direction {
             RecordDirection::Fetch => self.get(by_offset).or_else(|| self.get(by_time)),
             // If the broker drops a retry as a duplicate, it answers with the same offset.
-            RecordDirection::Produce if expects_response => self.get(by_time).or_else(|| self.get(by_offset)),
+            RecordDirection::Produce if send.expects_response => self.get(by_time).or_else(|| self.get(by_offset)),
             RecordDirection::Produce => None,
         };
-        if let (RecordDirection::Produce, Some(hash)) = (record.direction, by_offset.or(by_time)) {
-            self.insert(hash, first.unwrap_or(record.time));
+        if let (RecordDirection::Produce, Some(hash)) = (send.direction, by_offset.or(by_time)) {
+            self.insert(hash, first.unwrap_or(send.time));
         }
         // Two equal records in one request are not each other's retries.
-        let earlier = first.filter(|first| *first != record.time || record.direction == RecordDirection::Fetch);
-        earlier.map(|first| record.time - first)
+        let earlier = first.filter(|first| *first != send.time || send.direction == RecordDirection::Fetch);
+        earlier.map(|first| send.time - first)
     }
 
     fn get(&self, hash: Option<u64>) -> Option<Timestamp> {

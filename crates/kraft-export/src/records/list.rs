@@ -1,4 +1,4 @@
-//! The readable line for a record, which `kraftshark records --list` prints.
+//! The cells of the readable line for a record, which `kraftshark records --list` prints.
 
 use std::fmt::{self, Write as _};
 use std::io;
@@ -6,15 +6,16 @@ use std::io;
 use data_encoding::HEXLOWER;
 use kraft_datum::Content;
 use kraft_protocol::object_tree::Value;
+use kraft_protocol::util::Timestamp;
 use kraft_protocol::util::text::{as_printable_text, truncate_utf8, write_number, write_text};
-use kraft_protocol::util::{TimeDelta, Timestamp};
-use kraft_report::format_duration;
 use kraft_state::RecordOutcome;
 use serde::Serialize;
 use serde_json::Value as Json;
 
 use super::datum::{DatumExport, DiscardBudget, RecordContent, may_have_schema};
+use super::first_sends::RecordSend;
 use super::record::{Record, RecordDirection, RecordStatus};
+use super::transfer::Transfer;
 
 /// How a null key or value is shown.
 pub(super) const NULL: &str = "(null)";
@@ -24,74 +25,80 @@ pub(super) const EMPTY: &str = "(empty)";
 const MAX_KEY_LEN: usize = 200;
 /// The bytes of text that are shown of a value.
 const MAX_VALUE_LEN: usize = 80;
-/// A longer cell does not widen its column.
-const MAX_COLUMN_WIDTH: usize = 40;
-/// The narrowest widths of all columns but the value. They suit most offsets, sizes and delays, so that few lines shift.
-const MIN_WIDTHS: [usize; 9] = [0, 0, 0, 0, 9, 5, 0, 8, 0];
 
-/// Writes lines whose columns are as wide as their widest cell so far.
-#[derive(Debug, Default)]
-pub(super) struct ListWriter {
-    line: String,
-    widths: [usize; MIN_WIDTHS.len()],
-    /// The index of the current column.
-    column: usize,
-    /// Where the current cell starts in `line`.
-    cell_start: usize,
+/// A record in [`ListCells`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ListedRecord {
+    /// `None` for a record from a file.
+    pub(super) send: Option<RecordSend>,
+    /// False if it only counts for the delays of others.
+    pub(super) has_cells: bool,
 }
 
-impl ListWriter {
-    /// Writes the line of a record that is not decoded yet. `delay` is the time since it was first sent.
-    ///
-    /// # Errors
-    /// If `out` cannot be written.
-    pub(super) fn write(
-        &mut self,
-        record: &Record,
-        delay: Option<TimeDelta>,
-        decoder: &mut DatumExport,
-        budget: &mut DiscardBudget,
-        out: &mut dyn io::Write,
-    ) -> io::Result<()> {
-        self.line.clear();
-        self.column = 0;
-        self.cell_start = 0;
-        if record.file.is_some() {
+/// The cells of some records, apart from their delays, which depend on earlier records.
+#[derive(Debug, Default)]
+pub(super) struct ListCells {
+    pub(super) records: Vec<ListedRecord>,
+    pub(super) text: String,
+    /// The end of each cell in `text`.
+    pub(super) ends: Vec<usize>,
+}
+
+impl ListCells {
+    /// Adds a record of `transfer` that is not decoded yet.
+    pub(super) fn add(&mut self, record: &Record, transfer: &mut Transfer, decoder: &mut DatumExport) -> fmt::Result {
+        let is_stored = record.file.is_some();
+        self.records.push(ListedRecord {
+            send: (!is_stored).then(|| RecordSend::of(record, transfer.expects_response)),
+            has_cells: transfer.is_selected,
+        });
+        if !transfer.is_selected {
+            return Ok(());
+        }
+        if is_stored {
             self.add_timestamp(record);
         } else {
-            self.add_origin(record).map_err(io::Error::other)?;
+            self.add_origin(record)?;
         }
         self.add_partition(record);
-        self.add_result(record, delay).map_err(io::Error::other)?;
+        self.add_result(record)?;
+        for (title, is_key) in [("key ", true), ("value ", false)] {
+            self.text.push_str(title);
+            write_content(record, is_key, decoder, &mut transfer.discard_budget, &mut self.text);
+            self.end_cell();
+        }
+        Ok(())
+    }
 
-        self.line.push_str("key ");
-        write_content(record, true, decoder, budget, &mut self.line);
-        self.end_cell();
-        self.line.push_str("value ");
-        write_content(record, false, decoder, budget, &mut self.line);
-        self.line.push('\n');
-        out.write_all(self.line.as_bytes())
+    /// The memory that the records take.
+    pub(super) const fn size(&self) -> usize {
+        self.text.len() + self.ends.len() * size_of::<usize>() + self.records.len() * size_of::<ListedRecord>()
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.records.clear();
+        self.text.clear();
+        self.ends.clear();
     }
 
     /// Adds the timestamp of a record from a file, which has no client and no direction.
     fn add_timestamp(&mut self, record: &Record) {
-        write_timestamp(record, &mut self.line);
+        write_timestamp(record, &mut self.text);
         self.end_cell();
-        self.column += 2;
     }
 
     /// Adds the frame and its time, the client and the direction.
     fn add_origin(&mut self, record: &Record) -> fmt::Result {
         let (hour, minute, second, milli) = record.time.date_time().to_hms_milli();
         let frame = record.frame;
-        write!(self.line, "{frame:6}  {hour:02}:{minute:02}:{second:02}.{milli:03}")?;
+        write!(self.text, "{frame:6}  {hour:02}:{minute:02}:{second:02}.{milli:03}")?;
         self.end_cell();
 
-        write_text(record.client_id.as_deref().unwrap_or("-").as_bytes(), &mut self.line);
-        write!(self.line, "@{}", record.client_address.ip())?;
+        write_text(record.client_id.as_deref().unwrap_or("-").as_bytes(), &mut self.text);
+        write!(self.text, "@{}", record.client_address.ip())?;
         self.end_cell();
 
-        self.line.push_str(match record.direction {
+        self.text.push_str(match record.direction {
             RecordDirection::Produce => "produce",
             RecordDirection::Fetch => "fetch  ",
         });
@@ -101,73 +108,56 @@ impl ListWriter {
 
     fn add_partition(&mut self, record: &Record) {
         let topic = record.topic.as_deref().or(record.topic_id.as_deref());
-        write_text(topic.unwrap_or_default().as_bytes(), &mut self.line);
+        write_text(topic.unwrap_or_default().as_bytes(), &mut self.text);
         if record.file.is_none() || record.partition >= 0 {
-            self.line.push('-');
-            write_number(record.partition, &mut self.line);
+            self.text.push('-');
+            write_number(record.partition, &mut self.text);
         } else if topic.is_none() {
-            self.line.push('-');
+            self.text.push('-');
         }
         self.end_cell();
     }
 
-    /// Adds the offset, the size, the outcome and the delay.
-    fn add_result(&mut self, record: &Record, delay: Option<TimeDelta>) -> fmt::Result {
+    /// Adds the offset, the size and the outcome.
+    fn add_result(&mut self, record: &Record) -> fmt::Result {
         match record.offset {
-            Some(offset) => write!(self.line, "offset {offset}")?,
-            None => self.line.push_str("no offset"),
+            Some(offset) => {
+                self.text.push_str("offset ");
+                write_number(offset, &mut self.text);
+            }
+            None => self.text.push_str("no offset"),
         }
         self.end_cell();
 
         match record.payload.as_bytes() {
-            Some(bytes) => write!(self.line, "{} B", bytes.len())?,
-            None => self.line.push('-'),
+            Some(bytes) => {
+                write_number(bytes.len(), &mut self.text);
+                self.text.push_str(" B");
+            }
+            None => self.text.push('-'),
         }
         self.end_cell();
 
         match (record.status, record.transaction) {
-            (RecordStatus::Ok, Some(outcome)) => write!(self.line, "{outcome}")?,
+            (RecordStatus::Ok, Some(outcome)) => write!(self.text, "{outcome}")?,
             (RecordStatus::Ok, None) if record.transactional_id.is_some() || record.is_transactional => {
-                self.line.push_str("in transaction");
+                self.text.push_str("in transaction");
             }
-            (status @ RecordStatus::Unacknowledged, Some(outcome)) => write!(self.line, "{status}, {outcome}")?,
-            (status, _) => write!(self.line, "{status}")?,
+            (status @ RecordStatus::Unacknowledged, Some(outcome)) => write!(self.text, "{status}, {outcome}")?,
+            (status, _) => write!(self.text, "{status}")?,
         }
         match (record.status, record.outcome) {
             (RecordStatus::Ok, Some(RecordOutcome::Written))
             | (RecordStatus::Unacknowledged, Some(RecordOutcome::Unknown))
             | (_, None) => {}
-            (_, Some(outcome)) => write!(self.line, ", finally {outcome}")?,
-        }
-        self.end_cell();
-
-        if record.file.is_some() {
-            self.column += 1;
-            return Ok(());
-        }
-        match delay {
-            // The clocks of merged captures may differ.
-            Some(delay) if delay < TimeDelta::ZERO => self.line.push_str(&format_duration(delay.as_secs_f64())),
-            Some(delay) => write!(self.line, "+{}", format_duration(delay.as_secs_f64()))?,
-            None => self.line.push('-'),
+            (_, Some(outcome)) => write!(self.text, ", finally {outcome}")?,
         }
         self.end_cell();
         Ok(())
     }
 
-    /// Pads the current cell, and moves to the next column.
     fn end_cell(&mut self) {
-        const GAP: usize = 2;
-
-        let length = self.line[self.cell_start..].chars().count();
-        let width = &mut self.widths[self.column];
-        if length <= MAX_COLUMN_WIDTH {
-            *width = length.max(*width);
-        }
-        let padding = MIN_WIDTHS[self.column].max(*width).saturating_sub(length) + GAP;
-        self.line.extend(std::iter::repeat_n(' ', padding));
-        self.column += 1;
-        self.cell_start = self.line.len();
+        self.ends.push(self.text.len());
     }
 }
 

@@ -31,7 +31,7 @@ impl LogLine<'_> {
 
     fn write_fields(&self, json: &mut JsonWriter) {
         let writer = FieldWriter {
-            names: self.names,
+            topic_name: &|id| self.names.topic_text(id),
             forwarded: None,
         };
         if let Some(fields) = &self.content.fields {

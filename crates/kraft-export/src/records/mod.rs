@@ -7,9 +7,10 @@
 //!         in a message    for their responses       time is decoded                  of JSON
 //! ```
 //!
-//! filter.rs selects messages, and search.rs records. datum.rs and plain.rs decode keys and values, transactions.rs finds the
-//! outcome of transactions, and unread.rs counts what cannot be exported. For `--list`, time_order.rs comes before the queue,
-//! and list.rs writes the lines, with the delays of first_sends.rs.
+//! formatter.rs takes the last three steps, on any thread. filter.rs selects messages, and search.rs records. datum.rs and
+//! plain.rs decode keys and values, transactions.rs finds the outcome of transactions, and unread.rs counts what cannot be
+//! exported. For `--list`, time_order.rs comes before the queue, list.rs writes the cells, and list_layout.rs the lines, with the
+//! delays of first_sends.rs.
 //!
 //! stored.rs brings in the batches of Kafka's files. Those of the metadata log take another way: metadata_log.rs passes each on
 //! once, metadata_transactions.rs holds it until its transaction ends, and metadata_line.rs writes the lines.
@@ -22,8 +23,10 @@ pub(crate) mod export;
 pub(crate) mod file;
 pub(crate) mod filter;
 mod first_sends;
+pub(crate) mod formatter;
 mod line;
 mod list;
+mod list_layout;
 mod metadata_line;
 mod metadata_log;
 mod metadata_transactions;

@@ -19,7 +19,7 @@ use super::record::Record;
 use super::transfer::PartitionBatches;
 
 /// The outcomes, keys and headers that are wanted. The default selects all records.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct RecordSearch {
     outcomes: Vec<RecordOutcome>,
     keys: HashSet<Vec<u8>>,

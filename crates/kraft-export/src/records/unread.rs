@@ -6,7 +6,7 @@ use kraft_protocol::decode::records::BatchError;
 use kraft_protocol::util::Name;
 use kraft_report::NotRead;
 use kraft_report::not_read::{MESSAGES, describe_oversized_messages, describe_undecoded};
-use kraft_state::{Sightings, State, count_sighting};
+use kraft_state::{Sightings, State, add_sightings, count_sighting};
 
 use super::filter::RecordFilter;
 use super::places::Places;
@@ -41,6 +41,12 @@ impl UnreadRecords {
                 count_sighting(&mut self.oversized_messages, transfer.frame);
             }
         }
+    }
+
+    /// Adds the batches that another thread has [counted](Self::add_batch) for later messages.
+    pub(super) fn append_batches(&mut self, later: &UnreadRecords) {
+        add_sightings(&mut self.malformed_batches, later.malformed_batches);
+        add_sightings(&mut self.oversized_messages, later.oversized_messages);
     }
 
     /// An entry for each kind of thing that is missing.

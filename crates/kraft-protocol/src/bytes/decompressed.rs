@@ -31,6 +31,22 @@ impl DecompressedBatches {
         Some(&self.bytes[place.clone()])
     }
 
+    /// The size of the decompressed records.
+    pub const fn size(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// Makes the results apply to a `copy` of the `message`.
+    pub fn move_to(&mut self, message: &[u8], copy: &[u8]) {
+        let shift = copy.as_ptr().addr().wrapping_sub(message.as_ptr().addr());
+        let places = self.places.drain();
+        let in_message =
+            places.filter(|((address, _), _)| address.wrapping_sub(message.as_ptr().addr()) < message.len());
+        self.places = in_message
+            .map(|((address, length), place)| ((address.wrapping_add(shift), length), place))
+            .collect();
+    }
+
     /// Forgets the batches, and keeps the memory for their bytes.
     pub fn clear(&mut self) {
         self.bytes.clear();

@@ -180,8 +180,24 @@ impl<'a> StructView<'a> {
         if let Some(position) = self.guess_position(ord) {
             return Some(position);
         }
-        let (position, _) = self.direct_fields().find(|(_, field_ord)| *field_ord == ord)?;
-        Some(position)
+        // This is `direct_fields().find(..)`, in half the instructions.
+        let wanted = FieldId {
+            message: self.message,
+            ord,
+        };
+        let mut position = usize::from(matches!(self.events.first()?, TapeEvent::Open { .. }));
+        loop {
+            position += match *self.events.get(position)? {
+                TapeEvent::Leaf { field, .. } if field == wanted => return Some(position),
+                TapeEvent::Open { field, events, .. } if field.message == self.message && field.ord > 0 => {
+                    if field.ord == ord {
+                        return Some(position);
+                    }
+                    events as usize
+                }
+                _ => 1,
+            };
+        }
     }
 
     fn direct_fields(&self) -> DirectFields<'a> {

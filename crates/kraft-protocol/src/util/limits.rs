@@ -103,6 +103,8 @@ limits! {
         // A migration from ZooKeeper writes all partitions in one transaction. This has room for five million.
         METADATA_TRANSACTION_BYTES: usize = 1 << 30, Bytes,
             "a transaction in the metadata log", "its earlier records count as uncommitted";
+        POOL_BYTES: usize = 128 << 20, Bytes,
+            "the work in flight on all threads of `records`, `messages` and `extract`", "reading waits for the threads";
         QUEUED_MESSAGE_BYTES: usize = 256 << 20, Bytes,
             "the messages that the library holds while a request waits for its response",
             "the request is returned without it";

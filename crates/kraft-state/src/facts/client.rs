@@ -8,12 +8,20 @@ use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable};
 use kraft_protocol::views::{DefaultPrincipalData, EnvelopeRequest, RequestHeader, View};
 
 /// Identifies a client by its host and its client id. Many programs share a default id, so the id alone is not enough.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClientKey {
     /// The host that the connections come from.
     pub host: Name,
     /// The `client.id`; `None` if the client has not sent one, or an empty one.
     pub id: Option<Name>,
+}
+
+impl std::hash::Hash for ClientKey {
+    /// Each message hashes a dozen keys with a client. One word takes half the time of the derived three.
+    #[inline]
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        state.write_u64(u64::from(self.host.to_bits()) << 32 | u64::from(self.id.map_or(0, Name::to_bits)));
+    }
 }
 
 /// Interns a client id. Returns `None` if the id is empty or looks corrupt, or if the name table is full.

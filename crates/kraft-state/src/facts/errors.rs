@@ -19,12 +19,21 @@ const TOPIC_CONFIG_ERROR_CODE: FieldId = CREATE_TOPICS_RESPONSE.id_of("Topics.To
 pub const NO_TOPIC_ID: [u8; 16] = [0; 16];
 
 /// A topic, or one of its partitions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TopicPartition {
     /// The name of the topic.
     pub topic: Name,
     /// The partition index; `None` for the topic as a whole.
     pub partition: Option<i32>,
+}
+
+impl std::hash::Hash for TopicPartition {
+    /// One word takes half the time of the derived three.
+    #[inline]
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        let index = self.partition.unwrap_or(i32::MIN).cast_unsigned();
+        state.write_u64(u64::from(self.topic.to_bits()) << 32 | u64::from(index));
+    }
 }
 
 impl TopicPartition {

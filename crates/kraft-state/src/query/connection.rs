@@ -7,6 +7,7 @@ use crate::state::State;
 
 impl State {
     /// The connection with this id. For an evicted connection, this is a closed stand-in.
+    #[inline]
     pub fn connection(&self, id: ConnectionId) -> &Connection {
         self.connections.get(id)
     }

@@ -1,6 +1,6 @@
 # Print an optspec for argparse to handle cmd's options that are independent of any subcommand.
 function __fish_kraftshark_global_optspecs
-    string join \n json html mask table= q/quiet v/verbose check= allow= client= group= t/topic= verify no-verify port= controller-port= session-timeout= follow since= until= keys= topic-names= h/help V/version
+    string join \n json html mask table= q/quiet v/verbose check= allow= client= group= t/topic= verify no-verify port= controller-port= session-timeout= follow since= until= keys= topic-names= threads= h/help V/version
 end
 
 function __fish_kraftshark_needs_command
@@ -57,6 +57,7 @@ complete -c kraftshark -n "not __fish_seen_subcommand_from report records messag
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l until -d 'Stop just before this time, written as for --since' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l threads -d 'Decode on at most this many threads, instead of one for each core' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l json -d 'Print the whole report as one JSON object'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l html -d 'Print the report as one HTML page with charts'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode encode explain help" -l mask -d 'Mask ids, paths and the names of hosts, racks, users, clients, groups and topics'
@@ -110,6 +111,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l since -
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l until -d 'Stop just before this time, written as for --since' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l threads -d 'Decode on at most this many threads, instead of one for each core' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l json -d 'Print the whole report as one JSON object'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l html -d 'Print the report as one HTML page with charts'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l mask -d 'Mask ids, paths and the names of hosts, racks, users, clients, groups and topics'
@@ -144,6 +146,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l since 
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l until -d 'Stop just before this time, written as for --since' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l threads -d 'Decode on at most this many threads, instead of one for each core' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l list -d 'Print a readable line for each record instead of JSON, in the order of time'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l api -d 'Print only the messages of this API, given by name or by API key; repeatable' -r
@@ -155,6 +158,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l since
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l until -d 'Stop just before this time, written as for --since' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l threads -d 'Decode on at most this many threads, instead of one for each core' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l list -d 'Print a readable line for each message instead of JSON'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l client -d 'Limit the output to this client; repeatable' -r
@@ -163,6 +167,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l since
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l until -d 'Stop just before this time, written as for --since' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l threads -d 'Decode on at most this many threads, instead of one for each core' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l api-versions -d 'List each API with the highest version that the client has used'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s w -l write -d 'The pcapng file to create. It must not exist' -r -F
@@ -179,6 +184,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l since 
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l until -d 'Stop just before this time, written as for --since' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l topic-names -d 'Name topic ids with the output of kafka-topics.sh --describe; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l threads -d 'Decode on at most this many threads, instead of one for each core' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keep-payloads -d 'Copy the packets as they are: with everybody\'s records and passwords, and with the TLS secrets'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keep-names -d 'Keep all addresses, and the names of hosts, topics, groups, clients, headers and authenticated users'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l verify -d 'Call the analysis incomplete if a batch is too large to check its records'

@@ -59,7 +59,9 @@ impl Reader<'_> {
     pub(super) fn start_log_records<'r>(mut self, partitions: Vec<PartitionFiles>) -> io::Result<RecordReader<'r>> {
         self.load_topic_lists()?;
         let export = RecordExport::new(self.record_filter, &self.record_options)?;
-        LogRecords::new(partitions, export, self.times, self.options.topic_names).map(RecordReader::of_log)
+        let mut log = LogRecords::new(partitions, export, self.times, self.options.topic_names)?;
+        log.export.use_threads(self.threads);
+        Ok(RecordReader::of_log(log))
     }
 
     /// Fails if the sources are Kafka's files, for all that needs traffic.

@@ -15,7 +15,7 @@ use kraft_diagnosis::AnalysisDepth;
 use kraft_diagnosis::checks::Verification;
 use kraft_export::{
     Baseline, BaselineBuilder, BaselineOptions, MessageExport, PlainType, RecordDirection, RecordExport, RecordFilter,
-    RecordOptions,
+    RecordFormat, RecordOptions,
 };
 use kraft_protocol::redact::MessageCleaner;
 use kraft_protocol::schema::find_api;
@@ -112,6 +112,8 @@ pub struct Reader<'a> {
     skips_charts: bool,
     keeps_departed: bool,
     lists_all_partitions: bool,
+    /// 0 counts as 1.
+    threads: usize,
     on_progress: Option<Box<ProgressHandler<'a>>>,
     search_progress: SearchProgress,
 }
@@ -253,7 +255,7 @@ impl<'a> Reader<'a> {
     /// Lets [`write_messages`](Reader::write_messages) and [`RecordReader::write_records`] write a list for people instead of
     /// JSON. Records are then in the order of their frames.
     pub fn list(mut self) -> Self {
-        self.record_options.is_list = true;
+        self.record_options.format = RecordFormat::List;
         self
     }
 
@@ -337,6 +339,14 @@ impl<'a> Reader<'a> {
     /// ```
     pub fn schemas(mut self, path: impl AsRef<Path>) -> Self {
         self.record_options.schemas = Some(path.as_ref().to_owned());
+        self
+    }
+
+    /// Lets [`write_messages`](Reader::write_messages), [`RecordReader::write_records`] and [`extract`](Reader::extract) use this
+    /// many threads for their batches and messages. With more than one, a further thread finds the outcomes of records. The default
+    /// is one, because tests already run in parallel. The output is the same for any number.
+    pub fn threads(mut self, count: usize) -> Self {
+        self.threads = count;
         self
     }
 
@@ -431,9 +441,11 @@ impl<'a> Reader<'a> {
         self.options.scope = AnalysisScope::EXPORT;
         let mut on_progress = self.take_progress_handler();
         let mut export = MessageExport::new(apis, self.record_filter.clone(), out);
-        export.is_list = self.record_options.is_list;
+        export.is_list = self.record_options.format == RecordFormat::List;
+        export.use_threads(self.threads);
         let mut pipeline = self.observe(export)?;
         let _ = pipeline.run(|progress, export| {
+            export.collect(progress.is_waiting);
             if export.has_failed() {
                 ControlFlow::Break(())
             } else {
@@ -502,7 +514,8 @@ impl<'a> Reader<'a> {
         };
         self.load_topic_lists()?;
         let options = self.options.clone();
-        let pipeline = self.observe(ExtractPlanner::new(target, cleaner)?)?;
+        let planner = ExtractPlanner::new(target, cleaner, self.threads)?;
+        let pipeline = self.observe(planner)?;
         extract::run(pipeline, &inputs, &options, target, &mut on_progress, &mut out)
     }
 
@@ -566,9 +579,11 @@ impl<'a> Reader<'a> {
                 twice. Save the capture and its keys first";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
         }
+        let mut export = RecordExport::new(self.record_filter.clone(), &self.record_options)?;
+        export.use_threads(self.threads);
         let observer = RecordObserver {
             outcomes,
-            export: RecordExport::new(self.record_filter.clone(), &self.record_options)?,
+            export,
             transactions: self.transaction_search(),
         };
         self.observe(observer).map(RecordReader::new)

@@ -57,7 +57,12 @@ impl Reader<'_> {
         pass.options.scope = AnalysisScope::OUTCOMES;
         let size = pass.files.iter().map(SourceFile::size).sum();
         let open = Box::new(move || pass.into_reader().observe(NoObserver));
-        Some(OutcomeSearch::new(open, size, self.search_progress.clone()))
+        Some(OutcomeSearch::new(
+            open,
+            size,
+            self.threads > 1,
+            self.search_progress.clone(),
+        ))
     }
 
     /// Prepares the search for the ends of transactions.

@@ -6,7 +6,8 @@
 //! ```
 //!
 //! `kraft_protocol::redact` cleans a message, and `handshake.rs` the other content of TLS. Both passes share one table of
-//! pseudonyms. Decrypted data is cleaned, and then encrypted again with made-up keys.
+//! pseudonyms. Decrypted data is cleaned, and then encrypted again with made-up keys. `stage.rs` lets the redactor work
+//! beside the analysis.
 //!
 //! The second pass copies no TCP payload, other than the few bytes that `signatures.rs` recognizes. So retransmissions,
 //! reordering, holes and unknown protocols cannot make a secret leak.
@@ -21,6 +22,7 @@ mod headers;
 mod redactor;
 mod signatures;
 mod spool;
+mod stage;
 
 pub(crate) use self::frame::FrameCleaner;
-pub(crate) use self::redactor::Redactor;
+pub(crate) use self::stage::RedactionStage;

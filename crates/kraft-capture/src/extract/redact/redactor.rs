@@ -7,7 +7,7 @@ use foldhash::HashMap;
 use kraft_analysis::{Dissection, Pdu};
 use kraft_net::tls::{RECORD_HEADER_LENGTH, starts_with_application_data};
 use kraft_net::{HEADER_TO_CLIENT_ID, RequestLikelihood, SIZE_PREFIX_LENGTH, is_kerberos_token, request_likelihood};
-use kraft_protocol::bytes::{DecompressedBatches, Tape};
+use kraft_protocol::bytes::Tape;
 use kraft_protocol::redact::{CleanCopy, FILLER, MessageCleaner, has_long_tail, sort_lists};
 use kraft_protocol::schema::ApiVersion;
 
@@ -16,7 +16,7 @@ use super::handshake;
 use super::handshake::UnfinishedMessage;
 use super::signatures;
 use super::spool::{FlowCursor, SpoolWriter};
-use crate::stream::observer::{ByteListener, FlowId, StreamBytes, StreamPlace};
+use crate::stream::observer::{FlowId, StreamBytes, StreamPlace};
 use crate::stream::tls::Seal;
 
 /// A TLS record with application data. It is encrypted again once all messages in it are clean.
@@ -57,9 +57,9 @@ struct DecryptedFlow {
 }
 
 /// Collects the clean bytes of all connections.
-pub(crate) struct Redactor {
+pub(super) struct Redactor {
     spool: SpoolWriter,
-    pub(crate) messages: MessageCleaner,
+    pub(super) messages: MessageCleaner,
     decrypted: HashMap<FlowId, DecryptedFlow>,
     /// The handshake messages that continue in the record at a place.
     continued: HashMap<StreamPlace, UnfinishedMessage>,
@@ -67,8 +67,9 @@ pub(crate) struct Redactor {
     buffer: Vec<u8>,
 }
 
-impl ByteListener for Redactor {
-    fn on_bytes(&mut self, place: StreamPlace, bytes: StreamBytes) {
+impl Redactor {
+    /// Keeps what is harmless of the bytes that begin at a place.
+    pub(super) fn on_bytes(&mut self, place: StreamPlace, bytes: StreamBytes) {
         match bytes {
             StreamBytes::Pdu(dissection, pdu, tape) => self.add_pdu(place, dissection, pdu, tape),
             StreamBytes::PduStart(start) => self.add_size_prefix(place, start),
@@ -82,14 +83,8 @@ impl ByteListener for Redactor {
         }
     }
 
-    fn decompressed(&mut self) -> &mut DecompressedBatches {
-        &mut self.messages.decompressed
-    }
-}
-
-impl Redactor {
     /// Fails if no temporary file can be created.
-    pub(crate) fn new(messages: MessageCleaner) -> io::Result<Redactor> {
+    pub(super) fn new(messages: MessageCleaner) -> io::Result<Redactor> {
         Ok(Redactor {
             spool: SpoolWriter::new()?,
             messages,
@@ -209,12 +204,12 @@ impl Redactor {
     }
 
     /// Whether [`finish`](Redactor::finish) is going to fail, so that further input is of no use.
-    pub(crate) const fn has_failed(&self) -> bool {
+    pub(super) const fn has_failed(&self) -> bool {
         self.spool.error.is_some()
     }
 
     /// Ends the first pass. Fails if the temporary file could not be written.
-    pub(crate) fn finish(mut self) -> io::Result<FrameCleaner> {
+    pub(super) fn finish(mut self) -> io::Result<FrameCleaner> {
         for record in self.decrypted.into_values().flat_map(|flow| flow.records) {
             record.encrypt(&mut self.spool);
         }

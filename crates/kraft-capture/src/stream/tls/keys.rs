@@ -2,7 +2,7 @@
 //!
 //! Sources: RFC 8446 for TLS 1.3; RFC 5246, RFC 5288 (AES-GCM) and RFC 7905 (ChaCha20-Poly1305) for TLS 1.2.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use aes_gcm::aead::consts::U16;
 use aes_gcm::aes::cipher::{BlockCipherDecrypt, BlockCipherEncrypt};
@@ -379,7 +379,7 @@ impl RecordKey {
 
 /// All that is needed to encrypt other content in the place of a record.
 pub struct Seal {
-    pub(super) key: Rc<RecordKey>,
+    pub(super) key: Arc<RecordKey>,
     /// The sequence number of the record.
     pub(super) number: u64,
     pub(super) header: [u8; RECORD_HEADER_LENGTH],

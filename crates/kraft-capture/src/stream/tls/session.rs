@@ -1,7 +1,7 @@
 //! Finds the key and the sequence number for each record of a connection, and the place of its plaintext in the stream.
 
 use std::fmt;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use kraft_net::tls::{DecryptionFailure, DecryptionOutcome, Hellos, content_type, starts_with_record};
 use kraft_net::{BySide, Side, StreamChunk};
@@ -119,7 +119,7 @@ struct HalfSession {
     /// Whether the first records after the handshake were not opened.
     lacks_start: bool,
     /// For a redacted capture: the made-up key that takes the place of `current`.
-    made_up_key: Option<Rc<RecordKey>>,
+    made_up_key: Option<Arc<RecordKey>>,
     /// For a redacted capture: the number of records that were opened before there was a `current` key.
     handshake_records: u64,
 }
@@ -279,12 +279,12 @@ impl Decryptor {
         let number = current.next_number.wrapping_sub(1);
         let content_type = current.key.open(record, number, content)?;
 
-        let first_key = || current.key.made_up(MADE_UP_TRAFFIC, &self.hellos).map(Rc::new);
+        let first_key = || current.key.made_up(MADE_UP_TRAFFIC, &self.hellos).map(Arc::new);
         let mut key = half.made_up_key.take().or_else(first_key)?;
         while key.updates < current.key.updates {
-            key = Rc::new(key.updated()?);
+            key = Arc::new(key.updated()?);
         }
-        half.made_up_key = Some(Rc::clone(&key));
+        half.made_up_key = Some(Arc::clone(&key));
         Some(Seal {
             key,
             number,
@@ -316,7 +316,7 @@ impl Decryptor {
             .find_map(|key| Some((key, key.open(record, number, content)?)))?;
         half.handshake_records += 1;
         Some(Seal {
-            key: Rc::new(key.made_up(MADE_UP_HANDSHAKE, &self.hellos)?),
+            key: Arc::new(key.made_up(MADE_UP_HANDSHAKE, &self.hellos)?),
             number,
             header: *record.first_chunk()?,
             content_type,

@@ -56,16 +56,19 @@ fn skip_gzip_header(member: &[u8]) -> Option<&[u8]> {
 fn inflate<'a>(input: &'a [u8], output: &mut BoundedOutput) -> Result<&'a [u8], DecompressOutcome> {
     thread_local! {
         /// zlib-rs allocates aligned memory, which glibc before 2.38 rarely reuses. A decoder for each batch takes gigabytes.
-        static DECODER: RefCell<Decompress> = RefCell::new(Decompress::new(false));
+        /// The buffer holds most batches whole, which spares the decoder the copies into its window.
+        static DECODER: RefCell<(Decompress, Vec<u8>)> = RefCell::new((Decompress::new(false), vec![0; 128 << 10]));
     }
 
-    DECODER.with_borrow_mut(|decoder| {
+    DECODER.with_borrow_mut(|(decoder, buffer)| {
         decoder.reset(false);
-        let mut chunk = [0; 8192];
         loop {
+            // One more byte shows that the limit is exceeded.
+            let room = buffer.len().min(output.remaining() + 1);
+            let chunk = &mut buffer[..room];
             let read = decoder.total_in() as usize;
             let written = decoder.total_out();
-            let status = decoder.decompress(&input[read..], &mut chunk, FlushDecompress::None);
+            let status = decoder.decompress(&input[read..], chunk, FlushDecompress::None);
             output.push(&chunk[..(decoder.total_out() - written) as usize])?;
             match status {
                 Ok(Status::StreamEnd) => return Ok(&input[decoder.total_in() as usize..]),

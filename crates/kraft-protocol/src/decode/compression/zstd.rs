@@ -103,6 +103,8 @@ fn decompress_zstd_frame(frame: &[u8], output: &mut BoundedOutput) -> Result<usi
     thread_local! {
         /// A new decoder asks the CPU for its features, which is slow in a virtual machine.
         static DECODER: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
+        /// Most frames have one small block. Zeroing its room each time would take longer than decompressing it.
+        static BLOCK: RefCell<Vec<u8>> = RefCell::new(vec![0; MAX_BLOCK_SIZE]);
     }
 
     let blocks = count_zstd_blocks(frame);
@@ -110,14 +112,26 @@ fn decompress_zstd_frame(frame: &[u8], output: &mut BoundedOutput) -> Result<usi
     let max_frame_size = blocks.saturating_mul(MAX_BLOCK_SIZE);
     let capacity = max_frame_size.min(output.remaining());
 
-    let start = output.bytes.len();
-    output.make_room(capacity);
-    let mut target = OutBuffer::around(&mut output.bytes[start..]);
-    let result = DECODER.with_borrow_mut(|decoder| read_zstd_frame(frame, &mut target, decoder));
-    let end = start + target.pos();
-    output.bytes.truncate(end);
-    // An encoder fills all blocks but the last two.
-    output.unused_room += (start + capacity - end).saturating_sub(2 * MAX_BLOCK_SIZE);
+    let read_into = |room: &mut [u8]| {
+        let mut target = OutBuffer::around(room);
+        let result = DECODER.with_borrow_mut(|decoder| read_zstd_frame(frame, &mut target, decoder));
+        (result, target.pos())
+    };
+    let result = if capacity <= MAX_BLOCK_SIZE {
+        BLOCK.with_borrow_mut(|block| {
+            let (result, length) = read_into(&mut block[..capacity]);
+            output.bytes.extend_from_slice(&block[..length]);
+            result
+        })
+    } else {
+        let start = output.bytes.len();
+        output.make_room(capacity);
+        let (result, length) = read_into(&mut output.bytes[start..]);
+        output.bytes.truncate(start + length);
+        // An encoder fills all blocks but the last two.
+        output.unused_room += (capacity - length).saturating_sub(2 * MAX_BLOCK_SIZE);
+        result
+    };
 
     match result {
         // The frame declares or contains more than its blocks can hold.

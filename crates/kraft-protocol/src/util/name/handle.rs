@@ -69,6 +69,11 @@ impl Name {
         Name(NonZeroU32::MIN.saturating_add((kind as u32) << 24 | number as u32))
     }
 
+    /// The handle as a number, which is not 0.
+    pub const fn to_bits(self) -> u32 {
+        self.0.get()
+    }
+
     pub(super) const fn number(self) -> usize {
         (self.0.get() as usize - 1) & 0xff_ffff
     }

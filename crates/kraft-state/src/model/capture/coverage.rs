@@ -66,6 +66,14 @@ pub fn count_sighting(counter: &mut Option<Sightings>, frame: u32) {
         .count += 1;
 }
 
+/// Adds sightings that are later than those of the counter.
+pub fn add_sightings(counter: &mut Option<Sightings>, later: Option<Sightings>) {
+    match (counter, later) {
+        (Some(earlier), Some(later)) => earlier.count += later.count,
+        (counter, later) => *counter = counter.or(later),
+    }
+}
+
 /// How the user operates the program. Advice names either options or menus.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Frontend {

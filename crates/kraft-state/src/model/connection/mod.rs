@@ -477,6 +477,7 @@ impl Connections {
     }
 
     /// The connection with this id, or the stand-in if it was evicted.
+    #[inline]
     pub(crate) fn get(&self, id: ConnectionId) -> &Connection {
         self.all.get(id.0).map_or(&self.evicted, Box::as_ref)
     }

@@ -158,6 +158,7 @@ impl Dissection {
     /// The fields of the body that may be used as evidence. Returns `None` if the body is malformed or was not decoded.
     ///
     /// Servers disagree about the layout of an ApiVersions response with an error, so only its error code counts.
+    #[inline]
     pub fn evidence<'a>(&self, pdu: &'a [u8], tape: &'a Tape) -> Option<StructView<'a>> {
         let body = self.body?;
         if self.is_malformed {
