@@ -46,14 +46,14 @@ or run ./install.sh. (kraftshark alone does not need it: add --no-default-featur
         "proto_(registrar_get_(nth|byname)|find_first_finfo|construct_match_selected_string)|find_protocol_by_id",
         "tree_expanded_set|expert_get_highest_severity|(try_val_to_str|str_to_val)|epan_dissect_(new|free)",
         "tvb_((captured|reported)_length|get_(ptr|ds_tvb)|raw_offset|new_child_real_data|set_fragment)|add_new_data_source",
-        "col_((get|set)_writable|get_text|add_str|append_sep_str|set_str)|p_(get|add)_proto_data",
+        "col_((get|set)_writable|get_text|add_str|append_sep_str|set_str|clear_fence)|p_(get|add)_proto_data",
         "(register|find)_dissector(_table|_add_dependency)?|create_dissector_handle|dtbl_entry_get_(initial_)?handle",
         "dissector_(add_(uint|uint_range_with_preference|for_decode_as)|get_(default_)?(uint|string)_handle)",
         "dissector_(is_uint_changed|table_foreach|handle_get_(dissector_name|protocol_(index|short_name)))",
         "heur_dissector_add|find_heur_dissector_by_unique_short_name|register_decode_as|decode_as_default_.*",
         "find_(or_create_)?conversation(_pinfo|_strat(_xtd)?)?|get_tcp_(conversation_data|stream_count)",
         "conversation_(new|(get|add)_proto_data|get_dissector|set_dissector_from_frame_number)",
-        "prefs_(register_(protocol|(bool|uint|range|directory|filename)_preference)|find_(module|preference))",
+        "prefs_(register_(protocol|(bool|uint|range|directory|filename|static_text)_preference)|find_(module|preference))",
         "prefs_((get|set)_bool_value|get_range_value|pref_is_default)|range_empty|uat_get_table_by_name",
         "register_tap|find_tap_id|(register|remove|have)_tap_listener|tap_queue_packet",
         "tap_listeners_require_dissection|union_of_tap_listener_flags",
@@ -61,7 +61,7 @@ or run ./install.sh. (kraftshark alone does not need it: add --no-default-featur
         "stats_tree_(register_plugin|manip_node_int)|register_srt_table|init_srt_table(_row)?|add_srt_table_data",
         "register_stat_tap(_table)?_ui|stat_tap_(init_table(_row)?|add_table|[gs]et_field_data)",
         "process_stat_cmd_arg|start_requested_stats|register_export_object|register_conversation_filter",
-        "funnel_get_funnel_ops|frame_data_sequence_find",
+        "funnel_get_funnel_ops|get_profile_name|is_default_profile|frame_data_sequence_find",
     ];
     const VARIABLES: &str = "WIRESHARK_VERSION_(MAJOR|MINOR)|ITEM_LABEL_LENGTH|BASE_SHOW_UTF_8_PRINTABLE|COL_(PROTOCOL|INFO|EXPERT)\
         |PI_(MALFORMED|PROTOCOL|UNDECODED|REQUEST_CODE|RESPONSE_CODE|SEQUENCE|CHAT|NOTE|WARN|ERROR)\

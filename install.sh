@@ -31,11 +31,12 @@ readonly SHARED_FILES=(
 
 usage() {
     cat <<'END'
-Usage: ./install.sh [--no-plugin | --test [--checked [NAME]...] | --package | --uninstall | --help]
+Usage: ./install.sh [--no-plugin | --test [--long | --checked [NAME]...] | --package | --uninstall | --help]
 
   (no option)   build and install the plugin, its Wireshark profile and the command kraftshark, then diagnose an example
   --no-plugin   install only kraftshark, which needs no Wireshark. That also happens if no Wireshark 4.0 or newer is available
   --test        run the quick tests with the same build, which is made first if needed; it is not installed
+    --long      with all quick tests of the plugin, which start tshark about a thousand times
     --checked   for contributors: also run the slow tests, in a second build with overflow checks. Exhaustive tests and those
                 in a browser only run if they are named. A NAME is any part of a test's name
   --package     build a Debian package for this machine's version of Wireshark; the package is not installed
@@ -398,15 +399,28 @@ To remove it, run: sudo ./install.sh --uninstall"
     [[ -n $found ]] || say "Neither the plugin nor the command is installed."
 }
 
+# The modules of tests/epan that show whether the plugin works on this machine.
+readonly FIRST_PLUGIN_TESTS=" golden marks report secrets tshark "
+
+# The arguments are options of the test harness.
 run_quick_tests() {
     local options=(--release --target-dir target --config "$UNOPTIMIZED_TESTS" --test '*')
     export KRAFT_SWEEP=quick
     provide "${TO_BUILD[@]}" "${TO_TEST[@]}"
     build_tests "${options[@]}"
-    run_tests "${options[@]}"
-    say "Left out: the slow tests, most captures in the long sweeps, unit tests, doctests and overflow checks."
+    run_tests "${options[@]}" -- "$@"
+    say "Left out: ${1:+most tests in tshark, }the slow tests, most captures in the long sweeps, unit tests, doctests and overflow checks."
     say "To add them, run .ci/run test, which makes a second build."
     step "The tests passed in $(duration "$SECONDS")"
+}
+
+run_quickest_tests() {
+    local skips=() file module
+    for file in tests/epan/*.rs; do
+        module=$(basename "$file" .rs)
+        [[ $FIRST_PLUGIN_TESTS == *" $module "* ]] || skips+=("--skip=epan::$module::")
+    done
+    run_quick_tests "${skips[@]}"
 }
 
 # Each argument is a part of a test's name, or an option of the test harness, such as --nocapture.
@@ -443,7 +457,8 @@ main() {
         choose_destination
         install_command
         ;;
-    --test) run_quick_tests ;;
+    --test) run_quickest_tests ;;
+    '--test --long') run_quick_tests ;;
     '--test --checked' | '--test --checked '*) run_checked_tests "${@:3}" ;;
     --package) packaging/package ;;
     --uninstall) uninstall ;;

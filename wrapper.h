@@ -19,5 +19,6 @@
 #include <epan/stats_tree.h>
 #include <epan/tap.h>
 #include <epan/uat-int.h>
+#include <wsutil/filesystem.h>
 #include <wsutil/report_message.h>
 #include <wsutil/wslog.h>

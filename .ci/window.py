@@ -33,7 +33,10 @@ CAPTURES = {
     "old": "faults/problem-old-broker.pcap",
     "stuck": "faults/report-poison-pill.pcap",
     "formats": "healthy/payload-formats.pcap",
+    "losses": "faults/retries-used-up.pcap.zst",
 }
+RECORDS = "Records of "  # the start of the title of the second window
+GROUP_SELECTOR = ("380", "105")
 # Five rejected registrations with their requests, and a heartbeat of the broker that has the id.
 DUPLICATE_EVIDENCE = [92, 93, 95, 96, 122, 123, 152, 153, 182, 183, 212, 213]
 # Frames of the capture "stuck".
@@ -135,7 +138,7 @@ class Window(unittest.TestCase):
     def rows(self, title):
         """The rows of the packet list, each as its cells. There must be at least two."""
         self.press(title, "shift")
-        self.tool("xdotool", "mousemove", "100", "122", "click", "1")  # the first row
+        self.tool("xdotool", "mousemove", "100", "152", "click", "1")  # the first row
         self.press(title, "ctrl+a", "ctrl+c")
         return [line.split("\t") for line in self.clipboard().splitlines() if line[:1].isdigit()]
 
@@ -316,8 +319,8 @@ class Window(unittest.TestCase):
     def test_the_menu_opens_the_tables(self):
         self.wireshark = self.start([*AS_USER, "wireshark", "-r", "duplicate.pcap"], env=self.env, cwd=self.home)
         entries = {
-            "Kafka KRaft Timeline": ["Down"] * 2,
-            "Kafka KRaft Clients": ["Down"] * 3,
+            "Kafka KRaft Timeline": ["Down"] * 4,
+            "Kafka KRaft Clients": ["Down"] * 5,
             "Kafka KRaft Brokers": ["Up", "Up", "Right"],
             "Service Response Time": ["Up", "Right", "Up"],
         }
@@ -325,6 +328,65 @@ class Window(unittest.TestCase):
             self.until(title, lambda: self.find(title) or self.press("duplicate.pcap", "alt+k", *keys, "Return"))
             # Its title has the name of the file, too.
             self.press(title, "Escape")
+
+    def test_the_timeline_is_in_the_packet_list_until_the_filter_is_cleared(self):
+        self.launch("-r", "duplicate.pcap")
+        usual = {row[0]: row[-1] for row in self.until("the packets", lambda: self.rows("duplicate.pcap"))}
+        self.press("duplicate.pcap", "alt+k", "t")
+        self.until("the filter", lambda: self.display_filter("duplicate.pcap") == "kraft.event")
+        events = {row[0]: row[-1] for row in self.rows("duplicate.pcap")}
+        self.assertIn("DUPLICATE_BROKER_REGISTRATION", events["93"])
+        self.assertEqual([frame for frame, info in events.items() if info == usual[frame]], [])
+        self.press("duplicate.pcap", "ctrl+slash", "ctrl+a", "BackSpace", "Return")
+        self.until("the usual Info", lambda: {row[0]: row[-1] for row in self.rows("duplicate.pcap")} == usual)
+
+    def test_the_toolbar_applies_the_filter_of_a_group(self):
+        self.launch("-r", "stuck.pcap")
+        self.until("the packets", lambda: self.rows("stuck.pcap"))
+        self.tool("xdotool", "mousemove", *GROUP_SELECTOR, "click", "5", "sleep", "1")  # the wheel selects the next choice
+        rows = {int(row[0]): row[-1] for row in self.rows("stuck.pcap")}
+        self.assertEqual(rows[min(rows)], "FindCoordinator v6 Request, group pill")
+        self.assertLessEqual({JOIN_REQUEST, FETCH_REQUEST, FETCH_RESPONSE}, set(rows))
+
+    def records_window(self, title):
+        """Chooses Kafka > Records. Returns the file of the second window."""
+        self.press(title, "alt+k", "r")
+        self.until("the second window", lambda: self.find(RECORDS))
+        [path] = self.home.glob(f"kraft-*/{RECORDS}*")
+        return path
+
+    def test_the_records_open_in_a_second_window_whose_private_file_is_removed(self):
+        self.env["TMPDIR"] = str(self.home)
+        self.launch("-r", "losses.pcap")
+        self.until("the packets", lambda: self.rows("losses.pcap"))
+        path = self.records_window("losses.pcap")
+        self.assertEqual(path.parent.stat().st_mode & 0o777, 0o700)
+        lost = self.until("the lost records", lambda: [row[-1] for row in self.rows(RECORDS) if row[-1].startswith("[Lost] ")])
+        self.assertIn('key "n17"', lost[0])
+        self.open_diagnosis(RECORDS)
+        self.copied("a frame for each record of losses.pcap")
+
+        # The first window ends first, so the second one has to delete the file.
+        self.press("^losses.pcap", "ctrl+q")
+        self.assertEqual(self.wireshark.wait(60), 0)
+        self.assertTrue(path.exists())
+        self.press(RECORDS, "ctrl+q")
+        deadline = time.monotonic() + 60
+        while path.parent.exists():
+            self.assertLess(time.monotonic(), deadline, "the folder stays")
+            time.sleep(0.5)
+
+    def test_the_records_of_a_live_capture_open_while_it_goes_on(self):
+        self.env["TMPDIR"] = str(self.home)
+        self.launch("-k", "-i", str(self.home / "live"))
+        capture = (self.home / "formats.pcap").read_bytes()
+        self.enterContext(open(self.home / "live", "r+b", buffering=0)).write(capture)
+        self.until("the packets", lambda: any("Produce" in row[-1] for row in self.rows("Capturing")))
+        path = self.records_window("Capturing")
+        self.until("the rows", lambda: any(row[-1].startswith("produce ") for row in self.rows(RECORDS)))
+        self.press(RECORDS, "ctrl+q")
+        self.until("the end of the file", lambda: not path.parent.exists())
+        self.assertTrue(self.find("Capturing"))
 
     def test_a_table_that_the_command_line_opens_has_its_rows(self):
         self.launch("-r", "stuck.pcap", "-z", "kraft,clients")
@@ -520,7 +582,7 @@ class Window(unittest.TestCase):
         # registration, which only those frames make part of a problem.
         exchanges, registration = EXCHANGES // 3, DUPLICATE_EVIDENCE[:2]
         self.start_long_load(exchanges=exchanges, after=registration[-1])
-        self.tool("xdotool", "mousemove", "100", "122", "click", "1")
+        self.tool("xdotool", "mousemove", "100", "152", "click", "1")
         self.press(WHILE_LOADING, "ctrl+slash")
         self.tool("xdotool", "type", "kraft.api_key == 62 ")
         self.tool("xdotool", "sleep", "0.3", "key", "Return")

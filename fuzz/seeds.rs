@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use kraft_analysis::Pass;
 use kraft_capture::Reader;
+use kraft_net::exported::ExportedPdu;
 use kraft_protocol::bytes::{FieldId, FieldValue, Tape, TapeEvent};
 use kraft_protocol::decode::records::SET_VALUE;
 use kraft_protocol::schema::messages::{BATCHES, MESSAGE_SETS};
@@ -16,6 +17,7 @@ use kraft_testing::fuzz::{self, batches, codecs, connection, pdu};
 use kraft_testing::{avro, avro_generator, payloads, random};
 // This program shares the instrumented build of the targets, whose callbacks are in libFuzzer.
 use libfuzzer_sys as _;
+use pcap_file::pcapng::{Block, PcapNgReader};
 use serde_json::{Value as Json, json};
 
 /// The number of PDUs in one input of the target `connection`.
@@ -46,6 +48,40 @@ fn main() {
     seed_protobuf(fuzz_dir);
     seed_schema_files(fuzz_dir);
     seed_tls(fuzz_dir);
+    seed_other_inputs(fuzz_dir);
+}
+
+/// Writes inputs for the targets `row`, `segment` and `encode`, from the stored files and the recorded logs.
+fn seed_other_inputs(fuzz_dir: &Path) {
+    let read = |path: &str| fs::read(fuzz_dir.join("..").join(path)).expect("the file is bundled");
+    for name in ["records", "metadata-records"] {
+        let file = read(&format!("tests/stored/0.9.0/{name}.pcapng"));
+        let mut blocks = PcapNgReader::new(&file[..]).expect("it is pcapng");
+        let mut number = 0;
+        while let Some(Ok((block, _))) = blocks.next_block() {
+            if let Block::EnhancedPacket(packet) = block {
+                let pdu = ExportedPdu::parse(&packet.data).expect("a row has tags");
+                write(fuzz_dir, "row", name, number, pdu.payload);
+                number += 1;
+            }
+        }
+    }
+    for (name, path) in [
+        (
+            "metadata",
+            "captures/cluster/__cluster_metadata-0/00000000000000000000.log",
+        ),
+        ("transactions", "captures/cluster/transactions.log"),
+    ] {
+        let file = read(path);
+        write(fuzz_dir, "segment", name, 0, &file[..file.len().min(8192)]);
+    }
+    for (number, line) in read("tests/stored/0.9.0/encode.jsonl")
+        .split(|byte| *byte == b'\n')
+        .enumerate()
+    {
+        write(fuzz_dir, "encode", "stored", number, line);
+    }
 }
 
 /// Writes inputs for the targets `proto_file`, `responses` and `framings`.

@@ -15,4 +15,4 @@ jobs:
     steps:
       - run: pacman --sync --refresh --sysupgrade --noconfirm git
       - uses: actions/checkout@v7
-      - run: ./install.sh --test
+      - run: ./install.sh --test --long

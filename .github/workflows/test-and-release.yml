@@ -49,7 +49,7 @@ jobs:
       - uses: actions/checkout@v7
       - run: rustup toolchain install 1.100 && rustup default 1.100
       - run: ./install.sh
-      - run: ./install.sh --test
+      - run: ./install.sh --test --long
 
   # deny.toml has the rules of these two jobs.
   licenses:
@@ -87,7 +87,7 @@ jobs:
       - run: pacman --sync --refresh --sysupgrade --noconfirm git python
       - uses: actions/checkout@v7
       - run: ./install.sh
-      - run: ./install.sh --test
+      - run: ./install.sh --test --long
       - run: python3 .ci/compare.py write target/texts/5.0 && python3 .ci/compare.py write-reports target/texts/5.0
       - uses: actions/upload-artifact@v7
         with: {name: texts-arch, path: target/texts, if-no-files-found: error}

@@ -93,6 +93,8 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             break
         }
         'kraftshark;records' {
+            [CompletionResult]::new('-w', '-w', [CompletionResultType]::ParameterName, 'Write a capture with a frame for each record, which Wireshark shows as rows; - for standard output')
+            [CompletionResult]::new('--write', '--write', [CompletionResultType]::ParameterName, 'Write a capture with a frame for each record, which Wireshark shows as rows; - for standard output')
             [CompletionResult]::new('--key', '--key', [CompletionResultType]::ParameterName, 'Print only the records with this key; repeatable')
             [CompletionResult]::new('--header', '--header', [CompletionResultType]::ParameterName, 'Print only the records with this header; repeatable')
             [CompletionResult]::new('-t', '-t', [CompletionResultType]::ParameterName, 'Print only the records of this topic, given by name or by id; repeatable')

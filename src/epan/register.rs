@@ -27,6 +27,7 @@ fn register_protocol(_: &mut Turn) -> Result<(), Exception> {
 /// Registers the ports and heuristics that lead to the dissector, when all protocols exist.
 fn register_handoff(_: &mut Turn) -> Result<(), Exception> {
     transport::register()?;
+    dissect::row::register();
     topics::offer_formats();
     ui::statistics::register_tree();
     call_at(Moment::FileOpened, on_file_opened);
@@ -59,6 +60,7 @@ fn on_file_opened(turn: &mut Turn) {
 fn on_first_pass_done(turn: &mut Turn) {
     ahead::stop(turn);
     ui::window::on_first_pass_done(turn);
+    ui::toolbar::update(turn);
     ui::marks::on_first_pass_done(turn);
 }
 
@@ -81,4 +83,5 @@ fn on_shutdown(turn: &mut Turn) {
     ahead::stop(turn);
     ui::window::on_shutdown(turn);
     ui::options::on_shutdown(turn);
+    ui::records::on_shutdown();
 }

@@ -18,6 +18,7 @@ mod messages;
 mod protobuf;
 mod questions;
 mod records;
+mod rows;
 mod scope;
 mod tls;
 mod violations;

@@ -14,6 +14,7 @@ use kraft_protocol::schema::{self, FilterSpec, FilterType, MessageSpec, Versions
 use kraft_testing::expert_items::{filter, other_expert_items};
 use kraft_testing::files::in_repository;
 
+use crate::epan::rows::rows_of;
 use crate::harness::tshark::tshark;
 
 /// The title of the dissector's protocol tree.
@@ -159,7 +160,7 @@ fn each_example_filter_matches_in_its_linked_capture() {
         assert!(!found.is_empty(), "{question} {filter} finds nothing in {capture}");
         checked += 1;
     }
-    assert_eq!(checked, 20, "the number of questions");
+    assert_eq!(checked, 21, "the number of questions");
 }
 
 #[test]
@@ -561,10 +562,14 @@ fn each_coloring_rule_of_the_profile_colors_something() {
         .filter_map(|line| line.strip_prefix('@')?.split('@').next())
         .collect();
     let options = ["-2", "--color", "-T", "fields", "-e", "frame.coloring_rule.name"];
-    let used: String = PROFILE_CAPTURES
+    let mut used: String = PROFILE_CAPTURES
         .iter()
         .map(|capture| in_profile(capture, &options))
         .collect();
+    for capture in ["retries-used-up.pcap.zst", "symptom-retry-duplicates.pcap"] {
+        let rows = rows_of(&format!("colored-{capture}"), &[&format!("captures/faults/{capture}")]);
+        used += &tshark().run(&[&["-C", "KRaft", "-r", &rows], &options[..]].concat());
+    }
     let used: BTreeSet<&str> = used.lines().filter(|name| !name.is_empty()).collect();
     assert_eq!(used, rules);
 }

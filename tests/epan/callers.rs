@@ -12,6 +12,7 @@ use kraft_testing::registration::{request, response};
 use pcap_file::DataLink;
 
 use super::report::read;
+use crate::harness::command;
 use crate::harness::tshark::{statistics, tshark};
 
 /// The options for one pass and for two.
@@ -37,6 +38,50 @@ fn each_export_of_decrypted_traffic_has_the_messages_of_the_original() {
         assert_eq!(report.verdict, Verdict::Incomplete, "{report}");
         assert!(mentions_tls(&report));
     }
+}
+
+#[test]
+fn the_command_reads_each_export_as_the_plugin_does() {
+    let exports = [
+        (WITH_TLS, "OSI layer 7"),
+        ("captures/records/tls-java-with-keys.pcapng", "OSI layer 7"),
+        ("captures/records/shop.pcap", "OSI layer 4"),
+        ("captures/records/avro.pcap", "IP"),
+    ];
+    for (number, (capture, layer)) in exports.into_iter().enumerate() {
+        let bytes = std::fs::read(capture).expect("the capture is bundled");
+        let file = export(&tshark().write(&format!("for-command-{number}"), &bytes), layer, &[]);
+        let [original, of_command] = [capture, &file].map(|path| kraft::report(path).expect("it is readable"));
+        let of_plugin = read(&["-r", &file, "-z", "kraft,json"]);
+        assert_eq!(of_command.capture.messages, original.capture.messages, "{capture}");
+        assert_eq!(
+            of_command.capture.messages_decrypted,
+            original.capture.messages_decrypted
+        );
+        assert_eq!(
+            (of_command.verdict, of_command.not_read),
+            (of_plugin.verdict, of_plugin.not_read)
+        );
+
+        let payloads = |path| {
+            let records = kraft::Reader::new().file(path).allow_incomplete().records();
+            Vec::from_iter(records.expect("it is readable").map(|record| record.payload))
+        };
+        assert_eq!(payloads(&*file), payloads(capture), "{capture}");
+        let refusal = command::run(&["extract", &file, "-w", &format!("{file}.extract")]);
+        assert!(
+            refusal.status == 2 && refusal.stderr.contains("exported PDUs"),
+            "{refusal:?}"
+        );
+    }
+}
+
+#[test]
+fn the_command_says_that_an_export_is_still_encrypted() {
+    let original = std::fs::read("captures/transport/tls-without-secrets.pcap").expect("the capture is bundled");
+    let file = export(&tshark().write("encrypted-for-command", &original), "OSI layer 4", &[]);
+    let report = kraft::report(file).expect("it is readable");
+    assert!(report.not_read[0].text.contains("are still encrypted"), "{report}");
 }
 
 #[test]
@@ -123,6 +168,10 @@ fn a_message_that_is_exported_again_after_reassembly_counts_once() {
     for passes in PASSES {
         assert_eq!(messages(&[passes, "-r", &file]), REGISTRATION);
     }
+    assert_eq!(
+        kraft::messages(&file).expect("it is readable").count(),
+        REGISTRATION.len()
+    );
     let list = tshark().run(&["-r", &file]);
     assert_eq!(list.matches("[First segment of a longer message]").count(), 4, "{list}");
 }
@@ -133,7 +182,15 @@ fn a_first_segment_without_its_reassembled_message_is_listed_as_not_read() {
     let is_listed = |payloads: &[&[u8]]| {
         let frames = payloads.iter().map(|payload| exported_pdu(&[&tags], payload)).collect();
         let file = write_frames("first-segment.pcap", DataLink::WIRESHARK_UPPER_PDU, frames);
-        run(&["-q", "-r", &file, "-z", "kraft,report"]).contains("Messages are incomplete in 1 of")
+        let reports = [
+            run(&["-q", "-r", &file, "-z", "kraft,report"]),
+            command::run(&[&file]).stdout,
+        ];
+        let [by_plugin, by_command] = reports
+            .each_ref()
+            .map(|report| report.contains("Messages are incomplete in 1 of"));
+        assert_eq!(by_command, by_plugin, "{reports:?}");
+        by_plugin
     };
     let whole = request();
     let (first, rest) = whole.split_at(100);

@@ -166,7 +166,7 @@ fn printed_trees(capture: &str) -> Vec<String> {
     let printed = tshark().run(&["-2", "-r", &tshark().readable_copy(&file), "-Y", "kraft", "-O", "kraft"]);
     let printed: String = printed
         .lines()
-        .filter(|line| !line.strip_prefix('[').is_some_and(starts_with_mark))
+        .filter(|line| !line.strip_prefix('[').is_some_and(starts_with_mark) && !line.starts_with("[Event: "))
         .map(|line| format!("{}\n", shortened(without_bytes(line))))
         .collect();
     let trees = printed.split("\nApache Kafka (KRaft), ").skip(1);

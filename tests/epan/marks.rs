@@ -33,6 +33,24 @@ fn frames(file: &str, filter: &str) -> Vec<u32> {
 }
 
 #[test]
+fn each_event_is_in_its_frame_and_replaces_info_while_the_filter_selects_events() {
+    for capture in [DUPLICATE_ID, "captures/faults/clients-wrong-address.pcap"] {
+        let file = readable(capture);
+        let events = super::report::read(&["-r", &file, "-z", "kraft,json"]).events;
+        let timeline = values(&file, "kraft.event", "_ws.col.Info");
+        let expected = BTreeSet::from_iter(events.iter().map(|event| event.frame));
+        assert!(!expected.is_empty() && timeline.keys().eq(&expected), "{timeline:?}");
+
+        let usual = values(&file, "frame", "_ws.col.Info");
+        for event in &events {
+            let start = &event.text[..event.summary_length.unwrap_or(usize::MAX).min(30)];
+            assert!(timeline[&event.frame].contains(start), "{timeline:?} lacks {start}");
+            assert_ne!(timeline[&event.frame], usual[&event.frame]);
+        }
+    }
+}
+
+#[test]
 fn the_proof_of_each_entry_has_its_number_and_severity_and_no_other_number_occurs() {
     in_parallel(&sample_if_quick(sample(all_captures(), 0)), |capture| {
         let file = tshark().readable_copy(capture);

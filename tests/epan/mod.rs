@@ -45,6 +45,7 @@ mod records;
 mod reordering;
 pub(crate) mod report;
 mod resets;
+pub(crate) mod rows;
 mod saved_packets;
 mod secrets;
 mod short_names;

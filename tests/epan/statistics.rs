@@ -58,7 +58,7 @@ fn statistics_agree_with_the_protocol_tree() {
         *expected.entry("Messages".to_owned()).or_default() += kinds_counted[0] + kinds_counted[1];
         let differ = differing(&counted, &expected);
         assert!(differ.is_empty(), "{}: {differ:?}", name(capture));
-        assert_times_match(&response_times(printed), &shown, name(capture));
+        assert_times_match(&response_times(printed), &long_polls(printed), &shown, name(capture));
     });
 }
 
@@ -207,17 +207,22 @@ struct SrtRow {
     average: f64,
 }
 
-/// Parses the service response time table in tshark's output, by API key.
+/// The second table, with the time that requests have waited for records.
+fn long_polls(printed: &str) -> BTreeMap<i16, SrtRow> {
+    let (_, after_first_head) = printed.split_once("\nIndex").expect("there is a first table");
+    response_times(after_first_head)
+}
+
+/// Parses the first table of service response times in tshark's output, by API key.
 fn response_times(printed: &str) -> BTreeMap<i16, SrtRow> {
     let mut lines = printed.lines().skip_while(|line| !line.starts_with("Index"));
     let head = lines.next().expect("there is a table of service response times");
     let numbers = if head.contains("Sum SRT") { 5 } else { 4 };
-    let rows = lines.take_while(|line| !line.starts_with("===")).map(|line| {
+    let rows = lines.take_while(|line| line.starts_with(' ')).map(|line| {
         let words: Vec<&str> = line.split_whitespace().collect();
         let (title, numbers) = words.split_at(words.len() - numbers);
         let key = title[0].parse().expect("a row begins with its API key");
-        let name = if key == LONG_POLL_ROW { "Long poll" } else { api(key) };
-        assert_eq!(title[1..].join(" "), name, "{line}");
+        assert_eq!(title[1..].join(" "), api(key), "{line}");
         let seconds = |word: &str| word.parse::<f64>().expect("a time is a number");
         let [min, max, average] = [1, 2, 3].map(|column| seconds(numbers[column]));
         (
@@ -233,11 +238,8 @@ fn response_times(printed: &str) -> BTreeMap<i16, SrtRow> {
     rows.collect()
 }
 
-/// The row for the time that Fetch requests spent in a long poll.
-const LONG_POLL_ROW: i16 = 127;
-
-/// Compares the table, which has six decimals, with `kraft.time` of all PDUs. For Fetch, the long poll row is added.
-fn assert_times_match(times: &BTreeMap<i16, SrtRow>, shown: &[Pdu], capture: &str) {
+/// Compares the table, which has six decimals, with `kraft.time` of all PDUs. The long polls of an API are added.
+fn assert_times_match(times: &BTreeMap<i16, SrtRow>, long_polls: &BTreeMap<i16, SrtRow>, shown: &[Pdu], capture: &str) {
     let mut expected: BTreeMap<i16, Vec<f64>> = BTreeMap::new();
     for pdu in shown {
         if let (Some(key), Some(time)) = (pdu.number("kraft.api_key"), pdu.value("kraft.time")) {
@@ -247,8 +249,16 @@ fn assert_times_match(times: &BTreeMap<i16, SrtRow>, shown: &[Pdu], capture: &st
                 .push(time.parse().expect("a time is a number"));
         }
     }
-    let apis = times.keys().filter(|key| **key != LONG_POLL_ROW);
-    assert!(apis.eq(expected.keys()), "{capture}: {times:?}, not {expected:?}");
+    assert!(
+        times.keys().eq(expected.keys()),
+        "{capture}: {times:?}, not {expected:?}"
+    );
+    for key in long_polls.keys() {
+        assert!(
+            matches!(api(*key), "Fetch" | "ShareFetch") && times.contains_key(key),
+            "{capture}: {key}"
+        );
+    }
     for (key, all) in expected {
         let SrtRow {
             count,
@@ -268,9 +278,7 @@ fn assert_times_match(times: &BTreeMap<i16, SrtRow>, shown: &[Pdu], capture: &st
                 .any(|start| capture.starts_with(start))
             || shown.iter().any(is_large);
         assert_eq!(count as usize, all.len(), "{capture}: API key {key}");
-        let is_fetch = matches!(api(key), "Fetch" | "ShareFetch");
-        let long_polls = if is_fetch { times.get(&LONG_POLL_ROW) } else { None };
-        if let Some(waits) = long_polls {
+        if let Some(waits) = long_polls.get(&key) {
             let sum = average * f64::from(count) + waits.average * f64::from(waits.count);
             let error = (sum - all.iter().sum::<f64>()).abs();
             assert!(error < 1.5e-6 * f64::from(count + waits.count), "{capture}: {error}");

@@ -51,7 +51,11 @@ fn the_plugin_imports_no_function_of_the_gui() {
     let file = object::File::parse(&bytes[..]).expect("the plugin is a library");
     let mut names: Vec<&str> = file.dynamic_symbols().filter_map(|symbol| symbol.name().ok()).collect();
     assert!(names.contains(&"proto_register_protocol"));
-    names.retain(|name| name.starts_with("plugin_if_") || name.starts_with("ext_menubar_"));
+    names.retain(|name| {
+        ["plugin_if_", "ext_menubar_", "ext_toolbar_"]
+            .iter()
+            .any(|start| name.starts_with(start))
+    });
     assert!(names.is_empty(), "{names:?}");
 }
 

@@ -15,6 +15,8 @@
 //! | `0.8.0/extract.*` | the same commands as for 0.7.0 |
 //! | `0.9.0/encode.jsonl` | `kraftshark messages` for some messages of the bundled captures, and two short lines |
 //! | `0.9.0/encode.hex` | `kraftshark encode` for that file |
+//! | `0.9.0/records.pcapng`, `0.9.0/records.jsonl` | `kraftshark records captures/records/shop.pcap` for two clients, with and without `-w` |
+//! | `0.9.0/metadata-records.pcapng` | `kraftshark records -w` for `captures/cluster/__cluster_metadata-0/*131*.checkpoint` |
 
 mod command;
 #[cfg(feature = "plugin")]

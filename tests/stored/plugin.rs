@@ -1,10 +1,12 @@
-//! Starts tshark with stored preferences and a stored profile.
+//! Starts tshark with stored preferences, a stored profile and stored rows.
 
 use std::fs;
 
 use kraft_testing::files::in_repository;
+use kraft_testing::sessions::parse_lines;
 
 use super::read;
+use crate::epan::rows::assert_rows_match;
 use crate::harness::tshark::tshark;
 
 /// Creates a configuration profile with these files of the release 0.7.0.
@@ -77,4 +79,24 @@ fn the_profile_has_its_columns_and_only_valid_filters() {
     let (row, stderr) = tshark().output(&[&options[..], &["-r", &capture, "-Y", &filter]].concat());
     assert_eq!(stderr, "");
     assert!(row.contains("\tconsumer-pill-1\tpill\tpill\t"), "{row}");
+}
+
+#[test]
+fn the_rows_have_all_their_records() {
+    let file = tshark().readable_copy(&in_repository("tests/stored/0.9.0/records.pcapng"));
+    assert_rows_match(&file, &parse_lines(&read("0.9.0/records.jsonl")));
+
+    let file = tshark().readable_copy(&in_repository("tests/stored/0.9.0/metadata-records.pcapng"));
+    let topics = tshark().run(&[
+        "-r",
+        &file,
+        "-Y",
+        "kraft.topic_id and not _ws.expert",
+        "-Tfields",
+        "-ekraft.topic",
+    ]);
+    assert!(
+        topics.lines().any(|names| names == "__cluster_metadata,payments"),
+        "{topics}"
+    );
 }

@@ -5,6 +5,7 @@ use kraft_diagnosis::{Evidence, ExpertItem};
 use kraft_net::{NamedBroker, PduKind};
 use kraft_protocol::bytes::{ExpertInfo, FieldId, FieldNode, FieldValue, FoundValue, Tape, payload};
 use kraft_protocol::decode::records::{RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
+use kraft_protocol::decode::schema_registry::MessageNumbering;
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID, sasl};
 use kraft_protocol::schema::FilterValue::{Bytes, Duration, Frame, Int, Present, Text, Uuid};
 use kraft_protocol::schema::messages::ENVELOPE_REQUEST;
@@ -24,6 +25,7 @@ use textwrap::{Options, WordSplitter};
 use self::Visibility::{ByName, Hidden, Shown};
 use super::Analysis;
 use super::info::write_info_line;
+use super::row::Row;
 
 /// The bytes that remain of a label (`ITEM_LABEL_LENGTH`) after `Expert Info (Warning/Sequence): `.
 const MAX_EXPERT_TEXT_LEN: usize = 207;
@@ -72,6 +74,8 @@ pub struct AnnotatedPdu<'a> {
     pub tape: &'a Tape,
     /// The analysis that has decoded the PDU.
     pub analysis: &'a Analysis,
+    /// `None` for a message. A row is part of no conversation, so its `dissection` says nothing.
+    pub row: Option<&'a Row<'a>>,
 }
 
 /// The value of `kraft.topic_partition`. Any name that Kafka accepts fits without an allocation.
@@ -112,7 +116,18 @@ pub const REPEATED_FIELDS: [(FieldId, FilterId); 6] = {
 impl<'a> AnnotatedPdu<'a> {
     /// Writes the text of the Info column.
     pub fn write_line(&self, out: &mut String) {
-        write_info_line(self.dissection, self.pdu.captured, self.tape, self.analysis, out);
+        match self.row {
+            Some(row) => row.write_line(self, out),
+            None => write_info_line(self.dissection, self.pdu.captured, self.tape, self.analysis, out),
+        }
+    }
+
+    /// How the records of a topic in this PDU number the messages of a Protobuf schema; `None` if the capture does not tell.
+    pub fn message_numbering(&self, topic: &[u8]) -> Option<MessageNumbering> {
+        match self.row {
+            Some(row) => row.origin.numbering,
+            None => self.dissection.message_numbering(self.pdu, topic, &self.analysis.state),
+        }
     }
 
     /// The names of topic ids, for labels.
@@ -171,8 +186,8 @@ impl<'a> AnnotatedPdu<'a> {
             (SET_KEY, key @ Bytes(_)) => sink.offer(FilterId::of(RECORD_KEY), Hidden, || Some(key)),
             (SET_VALUE, value @ Bytes(_)) => sink.offer(FilterId::of(RECORD_VALUE), Hidden, || Some(value)),
             (_, Uuid(id)) => {
-                if sink.wants(generated::UUID, Shown) {
-                    sink.add(generated::UUID, Shown, Text(kafka_uuid(id).as_bytes()));
+                if sink.wants(generated::UUID, Hidden) {
+                    sink.add(generated::UUID, Hidden, Text(kafka_uuid(id).as_bytes()));
                 }
                 if node.spec().names == ValueNames::TopicIds {
                     if sink.wants(FilterId::TOPIC, Shown) {
@@ -232,7 +247,7 @@ impl<'a> AnnotatedPdu<'a> {
         }
     }
 
-    /// Lists the fields about the PDU as a whole.
+    /// Lists the fields about a message as a whole.
     pub fn list_message_fields(&self, sink: &mut impl FieldSink) {
         let AnnotatedPdu {
             dissection, analysis, ..
@@ -373,6 +388,34 @@ impl Analysis {
             pdu,
             tape,
             analysis: self,
+            row: None,
+        }
+    }
+
+    /// The same for a row, whose bytes are those of `pdu`.
+    pub const fn annotate_row<'a>(&'a self, row: &'a Row<'a>, pdu: &'a Pdu<'a>, tape: &'a Tape) -> AnnotatedPdu<'a> {
+        const OF_NO_MESSAGE: Dissection = Dissection {
+            id: None,
+            direction: Direction::Request,
+            kind: PduKind::Stray,
+            api: None,
+            body: None,
+            body_version: 0,
+            has_older_layout: false,
+            is_malformed: false,
+            is_overwritten: false,
+            inner: None,
+            undecoded_inner: None,
+            request: None,
+            counterpart: None,
+            response_time: None,
+        };
+        AnnotatedPdu {
+            dissection: &OF_NO_MESSAGE,
+            pdu,
+            tape,
+            analysis: self,
+            row: Some(row),
         }
     }
 

@@ -36,6 +36,12 @@ impl Analysis {
 
 /// For both hosts.
 impl Analysis {
+    /// Records that a frame is a row, from the capture or file with this name.
+    pub fn on_row(&mut self, source: Option<&[u8]>) {
+        let name = || String::from_utf8_lossy(source.unwrap_or(b"an unknown file")).into_owned();
+        self.state.capture.coverage.source_of_rows.get_or_insert_with(name);
+    }
+
     /// Records that `length` bytes from `sender` were decrypted from TLS.
     pub fn on_decrypted(&mut self, id: ConnectionId, sender: Side, length: u32) {
         self.state.record_decrypted(id, sender, length);

@@ -26,6 +26,7 @@ mod host;
 mod info;
 mod options;
 mod read;
+mod row;
 mod segment;
 mod snapshot;
 mod tcp;
@@ -38,6 +39,7 @@ pub use generated::{AnnotatedPdu, FieldSink, REPEATED_FIELDS, Visibility, topic_
 pub use info::{write_info, write_info_line};
 pub use kraft_state::pdu::{Dissection, Pass, Pdu};
 pub use options::{AnalysisOptions, AnalysisScope};
+pub use row::Row;
 
 use std::net::IpAddr;
 

@@ -35,6 +35,10 @@ pub(crate) fn assert_is_filter_name(name: &str) {
         !is_among(&generated::PAYLOAD_FIELDS),
         "No message has {name}. Use the bytes of the key or value, or Reader::records"
     );
+    assert!(
+        !is_among(&generated::ROW_FIELDS),
+        "No message has {name}. Use Reader::records"
+    );
     let is_known = ALL.contains(name)
         || FAULT_EXPERT_INFOS.iter().any(is_expert)
         || expert_rules().any(|rule| is_expert(&rule.info) && rule.expert_item != Some(ExpertTarget::Connection));

@@ -9,6 +9,7 @@ mod clock;
 mod correlation;
 mod dns;
 pub mod dns_record;
+pub mod exported;
 mod framing;
 mod gaps;
 mod half_stream;

@@ -21,8 +21,9 @@ mod tables;
 mod text;
 mod words;
 
+pub use build::choices::{Choice, MessageCounts};
 pub use build::frame_locator::FrameLocator;
-pub use build::marks::{MARK_EXPERT_INFOS, Mark, MarkKind, MarkedFrame, Marks};
+pub use build::marks::{EventMark, EventMarker, MARK_EXPERT_INFOS, Mark, MarkKind, MarkedFrame, Marks};
 pub use build::mask::NameMasker;
 pub use build::not_read;
 pub use build::not_read::ResetLoss;

@@ -1,4 +1,4 @@
-//! The subcommand `records`, which prints a line for each record.
+//! The subcommand `records`, which prints a line or writes a frame for each record.
 
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::Path;
@@ -10,26 +10,66 @@ use kraft_export::{PlainType, RecordDirection, RecordOutcome};
 
 use crate::arguments::{DirectionArgument, OutcomeArgument, RecordsArguments, TypeArgument};
 use crate::export::{self, ExportSummary, OUTPUT_BUFFER_SIZE, Output, has_time_range, is_live};
+use crate::messages::print_message;
 use crate::pipe;
+use crate::private_file::PrivateFile;
 use crate::progress_bar::BarFeed;
 
 /// The longest time for which a record from a live capture stays in the output buffer while packets keep arriving.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Prints the records, and then on standard error what could not be read.
+/// Prints or writes the records, and then says on standard error what could not be read.
 ///
 /// # Errors
 /// If a capture or the schemas cannot be opened, or the output cannot be written.
 pub(crate) fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
+    let path = arguments.write.as_deref().filter(|path| *path != Path::new("-"));
+    if arguments.write.is_some() && path.is_none() && io::stdout().is_terminal() {
+        return Err(io::Error::other(
+            "-w - writes a capture, which a terminal cannot show. Add: | wireshark -k -i -",
+        ));
+    }
+    let mut file = path.map(PrivateFile::new).transpose()?;
+    let is_live = is_live(&arguments.input);
     export::run(&arguments.input, advice_if_empty(arguments), |reader| {
         let mut reader = with_options(reader, arguments).start_records()?;
-        let count = print_records(&mut reader, is_live(&arguments.input))?;
+        let count = match &mut file {
+            Some(file) => write_records(&mut reader, is_live, false, file)?,
+            None => write_records(&mut reader, is_live, io::stdout().is_terminal(), &mut Output)?,
+        };
         reader.require_known_names()?;
+        if let Some((file, path)) = file.zip(path) {
+            if pipe::was_interrupted() && !is_live {
+                return Err(io::Error::other(format!(
+                    "Interrupted, so {} was not written",
+                    path.display()
+                )));
+            }
+            file.persist()?;
+            let noun = if count == 1 { "record" } else { "records" };
+            print_message(format!("Wrote {count} {noun} to {}", path.display()));
+        }
+        if arguments.write.is_some() {
+            explain_decoding(arguments);
+        }
         Ok(ExportSummary {
             has_lines: count > 0,
             not_read: reader.not_read(),
         })
     })
+}
+
+/// Says that rows have the bytes of keys and values, whatever the options have decoded.
+fn explain_decoding(arguments: &RecordsArguments) {
+    if let Some(schemas) = &arguments.schemas {
+        print_message(format!(
+            "Wireshark decodes the rows itself. Set its preference kraft.schemas to {}",
+            schemas.display()
+        ));
+    }
+    if arguments.key_type.is_some() || arguments.value_type.is_some() {
+        print_message("Wireshark shows the bytes of keys and values, whatever --key-type and --value-type say");
+    }
 }
 
 /// What to say if no record is printed; `None` if nothing was selected.
@@ -80,6 +120,9 @@ fn with_options<'a>(mut reader: Reader<'a>, arguments: &RecordsArguments) -> Rea
     if arguments.list {
         reader = reader.list();
     }
+    if arguments.write.is_some() {
+        reader = reader.rows();
+    }
     match arguments.direction {
         Some(DirectionArgument::Produce) => reader.direction(RecordDirection::Produce),
         Some(DirectionArgument::Fetch) => reader.direction(RecordDirection::Fetch),
@@ -106,10 +149,9 @@ const fn plain_type(argument: TypeArgument) -> PlainType {
     }
 }
 
-/// Prints the records up to the end of the input, or until the user presses Ctrl+C. Returns their number.
-fn print_records(reader: &mut RecordReader, is_live: bool) -> io::Result<u64> {
-    let mut out = BufWriter::with_capacity(OUTPUT_BUFFER_SIZE, Output);
-    let is_terminal = io::stdout().is_terminal();
+/// Writes the records up to the end of the input, or until the user presses Ctrl+C. Returns their number.
+fn write_records(reader: &mut RecordReader, is_live: bool, is_terminal: bool, out: &mut dyn Write) -> io::Result<u64> {
+    let mut out = BufWriter::with_capacity(OUTPUT_BUFFER_SIZE, out);
     let mut bar = BarFeed::new("Ctrl+C stops");
     let mut flushed_at = Instant::now();
     let mut count = 0;

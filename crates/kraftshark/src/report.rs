@@ -33,8 +33,9 @@ pub(crate) fn build(arguments: &ReportArguments) -> io::Result<Report> {
 
     let narrowed = reader.narrowed_report(&options.names.to_narrowing());
     // The name may be in the traffic that was not read.
-    if narrowed.is_err() {
-        for entry in reader.report().not_read {
+    if let Err(error) = &narrowed {
+        let entries = reader.report().not_read.into_iter().map(|entry| entry.to_string());
+        for entry in entries.filter(|entry| *entry != error.to_string()) {
             print_message(entry);
         }
     }

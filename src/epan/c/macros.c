@@ -97,5 +97,11 @@ _Static_assert(sizeof((kraft_gui_functions){
     .add_submenu = ext_menubar_add_submenu,
     .add_entry = ext_menubar_add_entry,
     .add_separator = ext_menubar_add_separator,
+    .register_toolbar = ext_toolbar_register_toolbar,
+    .add_toolbar_entry = ext_toolbar_add_entry,
+    .update_toolbar_data = ext_toolbar_update_data,
+    .update_toolbar_value = ext_toolbar_update_value,
 }) > 0, "the types match");
+_Static_assert((int)KRAFT_BUTTON == EXT_TOOLBAR_BUTTON && (int)KRAFT_SELECTOR == EXT_TOOLBAR_SELECTOR, "the kinds match");
+_Static_assert(sizeof(kraft_toolbar_value) == sizeof(ext_toolbar_value_t), "the values match");
 #endif

@@ -8,6 +8,7 @@ pub(super) mod bytes;
 pub(super) mod connections;
 pub(super) mod needs;
 pub(super) mod pdu;
+pub(super) mod row;
 pub(super) mod segment;
 pub(super) mod simple_frames;
 pub(super) mod subdissectors;

@@ -31,7 +31,12 @@ impl Painter<'_> {
         }
         let pdu = self.pdu;
         let mut items = AliasItems { painter: self, aliases };
-        items.add_fields(pdu.tape.nodes(pdu.pdu.captured), false);
+        let nodes = pdu.tape.nodes(pdu.pdu.captured);
+        if let Some(row) = pdu.row {
+            row.list_fields(&mut items);
+            return items.add_fields(nodes, true);
+        }
+        items.add_fields(nodes, false);
         pdu.list_message_fields(&mut items);
     }
 }

@@ -1,5 +1,5 @@
-//! Shows what is about a whole frame: findings about its connection, and marks for the problems and warnings of which it
-//! is evidence.
+//! Shows what is about a whole frame: findings about its connection, its events, and marks for the problems and warnings of
+//! which it is evidence.
 //!
 //! A mark is about a frame, which may have no Kafka message or several. So it stands beside the protocols in the tree,
 //! and does not make the filter `kraft` match.
@@ -10,7 +10,7 @@ use kraft_analysis::Analysis;
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::{FilterValue, generated};
 use kraft_protocol::util::text::truncate_utf8;
-use kraft_report::{Mark, MarkKind, MarkedFrame, Marks, sanitize};
+use kraft_report::{EventMark, Mark, MarkKind, MarkedFrame, Marks, sanitize};
 
 use super::generated::GeneratedItems;
 use super::packet::{Needs, Packet};
@@ -56,6 +56,23 @@ pub(crate) fn paint_connection(packet: &Packet, analysis: &Analysis, frames: &Fr
         item.add_expert(expert, |out| _ = analysis.write_expert_item(finding, out));
         analysis.list_finding_fields(finding, &mut GeneratedItems::below(item, packet, frames));
         packet.painting.append_info(|out| out.extend([" [", summary, "]"]));
+    }
+}
+
+/// Adds a field for each event of a frame. If the packet list `is_timeline`, they also replace Info.
+pub(crate) fn paint_events(packet: &Packet, events: &[EventMark], is_timeline: bool) {
+    if packet.needs(generated::EVENT) {
+        for event in events {
+            let text = FilterValue::Text(event.summary.as_bytes());
+            let item = packet.painting.root().add(generated::EVENT, ByteRange::WHOLE_PDU, text);
+            item.generated().set_value_label(generated::EVENT.title(), |out| {
+                out.push_str(&label(event.summary.clone()))
+            });
+        }
+    }
+    if is_timeline {
+        let summaries = Vec::from_iter(events.iter().map(|event| &*event.summary));
+        packet.painting.set_info(&summaries.join("; "));
     }
 }
 

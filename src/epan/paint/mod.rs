@@ -20,6 +20,6 @@ mod tree;
 mod values;
 
 pub(super) use self::content::write_transcript;
-pub(super) use self::marks::{paint_connection, paint_frame, paint_marks};
+pub(super) use self::marks::{paint_connection, paint_events, paint_frame, paint_marks};
 pub(super) use self::packet::{Needs, Packet};
-pub(super) use self::pdu::{paint, paint_failure};
+pub(super) use self::pdu::{paint, paint_failure, paint_remark};

@@ -1,6 +1,6 @@
 //! The state while one PDU is painted. The other files of this folder add methods for each kind of item.
 
-use kraft_analysis::AnnotatedPdu;
+use kraft_analysis::{AnnotatedPdu, Row};
 use kraft_datum::DatumDecoder;
 use kraft_diagnosis::ExpertItem;
 use kraft_protocol::bytes::{ByteRange, FieldId, FoundValue};
@@ -105,7 +105,7 @@ impl<'p> Painter<'p> {
         TreeLevel {
             parent: self.root,
             captured: self.packet.captured_length,
-            topic: None,
+            topic: self.pdu.row.and_then(Row::topic),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Shows the payloads of records: keys, values, and values of headers. Below each are its schema id, its text, its decoded
 //! fields, and the items of a subdissector.
 
-use kraft_analysis::AnnotatedPdu;
+use data_encoding::HEXLOWER;
 use kraft_datum::{Content, DatumDecoder, DecodedPayload, Payload};
 use kraft_protocol::bytes::{ByteRange, FieldNode, FieldValue};
 use kraft_protocol::decode::JsonShape;
@@ -10,6 +10,7 @@ use kraft_protocol::decode::schema_registry::{self, Framing, SchemaHeaders, Sche
 use kraft_protocol::schema::{FilterId, FilterValue, generated};
 use kraft_protocol::summary::records::{JsonStart, printable_prefix};
 use kraft_protocol::util::{text, truncate_name};
+use kraft_protocol::views::batches::RecordHeader;
 
 use super::datum::DECOMPRESSED;
 use super::packet::Packet;
@@ -140,6 +141,29 @@ impl<'p> Painter<'p> {
         self.decoder = Some(decoder);
     }
 
+    /// Adds the name and the value of a header as one field, in the form that `kraftshark records --header` takes.
+    pub(super) fn add_header_pair(&mut self, header: RecordHeader, parent: Item) {
+        let value = header
+            .value()
+            .filter(|value| matches!(value.value, FieldValue::Bytes { .. }));
+        let (Some(name), Some(value)) = (header.key(), value) else {
+            return;
+        };
+        let mut pair = [name, b"="].concat();
+        match value.payload() {
+            bytes if bytes.is_empty() || text::as_printable_text(bytes).is_some() => pair.extend(bytes),
+            bytes => pair.extend(["0x", &HEXLOWER.encode(bytes)].concat().bytes()),
+        }
+        let start = ByteRange {
+            len: 0,
+            ..value.range()
+        };
+        parent
+            .add(generated::RECORD_HEADER_PAIR, start, FilterValue::Text(&pair))
+            .hide();
+        self.item_count += 1;
+    }
+
     /// A key or value with what may tell its schema. Returns `None` if it has none, or if nothing needs its content.
     fn payload_to_decode<'a>(
         &self,
@@ -160,7 +184,8 @@ impl<'p> Painter<'p> {
         };
         let is_needed = role != PayloadRole::Header
             && (self.packet.needs.payloads || needs_schema_ids(self.packet) || needs_text());
-        if !is_needed || self.read_topic_name(level, schema_registry::is_internal_topic) == Some(true) {
+        let is_cut = self.pdu.row.is_some_and(|row| row.missing_bytes > 0);
+        if !is_needed || is_cut || self.read_topic_name(level, schema_registry::is_internal_topic) == Some(true) {
             return None;
         }
         for header in self.record.iter().flat_map(|record| record.headers()) {
@@ -172,13 +197,7 @@ impl<'p> Painter<'p> {
             .flatten();
         let find_numbering = |topic: &[u8]| {
             decoder.path()?;
-            let AnnotatedPdu {
-                dissection,
-                pdu,
-                analysis,
-                ..
-            } = self.pdu;
-            dissection.message_numbering(pdu, topic, analysis.state())
+            self.pdu.message_numbering(topic)
         };
         Some(Payload {
             bytes,

@@ -80,13 +80,18 @@ fn add_highest_severity(painter: &Painter) {
 }
 
 fn add_fields(painter: &mut Painter) {
-    painter.add_message_tree();
-    painter.add_aliases();
-
     // These items are counted apart, because the fields of the message may have reached the limit.
     let mut generated = painter.generated_items(painter.root);
+    // A column shows the first topic, and a record of Kafka itself may name others.
+    if let Some(row) = painter.pdu.row {
+        row.list_fields(&mut generated);
+    }
+    painter.add_message_tree();
+    painter.add_aliases();
     generated.limit = painter.max_items;
-    painter.pdu.list_message_fields(&mut generated);
+    if painter.pdu.row.is_none() {
+        painter.pdu.list_message_fields(&mut generated);
+    }
 
     if painter.pdu.tape.is_limited() || painter.has_omitted_items || generated.count > generated.limit {
         warn_of_missing_fields(painter.packet.frame, painter.warnings);
@@ -132,6 +137,11 @@ pub(crate) fn paint_failure(packet: &Packet) {
     root.add_expert_at(expert, ByteRange::default(), |out| {
         out.push_str("This dissector failed on this message, which is a bug. Please report it with the capture.");
     });
+}
+
+/// Shows a text in place of the fields of a frame.
+pub(crate) fn paint_remark(packet: &Packet, remark: &str) {
+    paint_summary(packet, &[PROTOCOL_LABEL, remark].concat());
 }
 
 /// Sets the columns and adds the protocol item, as far as they are needed. Returns the parent of the PDU's fields.

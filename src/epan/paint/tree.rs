@@ -3,9 +3,9 @@
 use kraft_protocol::bytes::{
     ByteRange, Fault, FieldId, FieldNode, FieldValue, LocatedFault, TapeEvent, TapeNode, TapeNodes,
 };
-use kraft_protocol::decode::records::{DELTAS, OFFSET_DELTA, RECORD, RECORD_BATCH, SET_ENTRY};
+use kraft_protocol::decode::records::{DELTAS, OFFSET_DELTA, RECORD, RECORD_BATCH, RECORD_HEADER, SET_ENTRY};
 use kraft_protocol::schema::messages::{FRAME, TAGS};
-use kraft_protocol::schema::{FieldStyle, FieldType, FilterId, FilterValue};
+use kraft_protocol::schema::{FieldStyle, FieldType, FilterId, FilterValue, generated};
 use kraft_protocol::summary;
 use kraft_protocol::util::limits;
 use kraft_protocol::views::View;
@@ -149,6 +149,12 @@ impl<'p> Painter<'p> {
             }
         }
         self.add_children(node.id, node.children(), level);
+        if node.id == RECORD_HEADER
+            && self.packet.registry.is_referenced(generated::RECORD_HEADER_PAIR)
+            && let Some(header) = node.view().cast()
+        {
+            self.add_header_pair(header, level.parent);
+        }
         if level.topic.is_some() {
             let mut generated = self.generated_items(level.parent);
             generated.limit = self.max_items.saturating_sub(self.item_count);

@@ -45,6 +45,12 @@ pub(crate) fn wants_json(bytes: usize, values: usize, is_referenced: bool) -> bo
     is_referenced || names.any(|name| name.split('.').next() == Some("json"))
 }
 
+/// Whether a display filter has the name of a field.
+pub(crate) fn has_field(filter: &str, name: &str) -> bool {
+    let mut words = filter.split(|c: char| !c.is_ascii_alphanumeric() && c != '.' && c != '_');
+    words.any(|word| word == name)
+}
+
 /// The kind of this program.
 pub(crate) fn frontend() -> Frontend {
     if TSHARK.is_some() {

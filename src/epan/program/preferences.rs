@@ -43,8 +43,15 @@ pub(crate) fn register() {
         schemas: module.add_folder(SCHEMAS),
         topic_names: module.add_file(TOPIC_NAMES),
     });
+    // epan adds `kraft.tcp.port` next, with a label that a plugin cannot change.
+    module.add_text(CONTROLLER_PORTS);
 }
 
+const CONTROLLER_PORTS: PreferenceTexts = [
+    c"controller_ports",
+    c"The TCP ports below are those of KRaft controllers. Brokers go under \"Further broker ports\".",
+    c"A controller answers other requests than a broker, and the diagnosis relies on that.",
+];
 const BROKER_PORTS: PreferenceTexts = [
     c"broker_ports",
     c"Further broker ports",

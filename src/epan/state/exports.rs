@@ -11,12 +11,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_export::{
     BaselineBuilder, BaselineOptions, MessageExport, RecordExport, RecordFilter, RecordOptions, TransactionLog,
-    Transfer,
 };
 use kraft_protocol::bytes::Tape;
-use kraft_report::{NotRead, ResetLoss, not_read};
-use kraft_state::{OutcomeTrace, State};
+use kraft_report::{ResetLoss, not_read};
+use kraft_state::State;
 
+use super::record_printer::{Destination, RecordPrinter};
 use crate::epan::program::command_line::Export;
 use crate::epan::program::option_arguments::OptionArguments;
 use crate::epan::wrappers::program::flush_stdout;
@@ -29,10 +29,12 @@ pub(crate) fn needs_all_records() -> bool {
     PRINTS_ALL_RECORDS.load(Ordering::Relaxed)
 }
 
-/// The exports that tshark's options ask for.
+/// The exports that tshark's options ask for, or *Kafka > Records*.
 #[derive(Default)]
 pub(crate) struct Exports {
     pub(crate) records: Option<RecordPrinter>,
+    /// The transactions that the first pass has found, if a later one may export records.
+    pub(super) transactions: TransactionLog,
     messages: Option<MessageExport<BufWriter<io::Stdout>>>,
     baseline: Option<BaselineBuilder>,
     /// Whether an export has `topic=NAME`.
@@ -72,7 +74,7 @@ impl Exports {
                     ..RecordOptions::default()
                 };
                 let export = RecordExport::new(filter, &options).map_err(|error| error.to_string())?;
-                self.records = Some(RecordPrinter::new(export));
+                self.records = Some(RecordPrinter::new(export, Destination::Stdout));
                 return Ok(());
             }
             Export::Messages => {
@@ -99,6 +101,21 @@ impl Exports {
         self.records.is_some() || self.messages.is_some() || self.baseline.is_some()
     }
 
+    /// Forgets the batches of the last packet, which has not matched the filter or was only dissected to be shown.
+    #[inline]
+    pub(crate) fn begin_packet(&mut self) {
+        if let Some(printer) = &mut self.records {
+            printer.begin_packet();
+        }
+    }
+
+    /// Exports the records of the current packet, which has this frame number.
+    pub(crate) fn on_filter_match(&mut self, frame: u32, analysis: &Analysis) {
+        if let Some(printer) = &mut self.records {
+            printer.on_filter_match(frame, &self.transactions, analysis.state());
+        }
+    }
+
     /// Processes the PDU that was dissected last.
     pub(crate) fn on_pdu(
         &mut self,
@@ -109,13 +126,7 @@ impl Exports {
         analysis: &Analysis,
     ) {
         if let Some(printer) = &mut self.records {
-            if is_first_pass && self.has_second_pass {
-                printer.transactions.on_pdu(dissection, pdu, tape, analysis.state());
-            }
-            if !is_first_pass && printer.outcomes.is_none() {
-                printer.outcomes = analysis.state().final_outcomes();
-            }
-            printer.on_pdu(dissection, pdu, tape, analysis);
+            printer.on_pdu(dissection, pdu, is_first_pass, tape, analysis.state());
         }
         let is_last_pass = !is_first_pass || !self.has_second_pass;
         if let (Some(export), true) = (&mut self.messages, is_last_pass) {
@@ -134,6 +145,9 @@ impl Exports {
         if let Some(printer) = &mut self.records {
             printer.end_session(state);
         }
+        // The frames of a window's export are gone.
+        self.records.take_if(|printer| printer.is_for_window());
+        self.transactions = TransactionLog::default();
         if let Some(export) = &mut self.messages {
             flush_stdout();
             export.end_session(state);
@@ -177,95 +191,5 @@ impl Exports {
             // The export is no longer running, for example because it was lost in a panic.
             None => vec!["The output may be incomplete. Use kraftshark".to_owned()],
         }
-    }
-}
-
-/// The state of `-z kraft,records`.
-#[derive(Debug)]
-pub(crate) struct RecordPrinter {
-    export: RecordExport,
-    /// The batches in the packet that is being dissected.
-    transfers: Vec<Transfer>,
-    /// The transactions that the first of two passes has found.
-    transactions: TransactionLog,
-    /// The final outcomes of records; `None` until the second pass.
-    outcomes: Option<OutcomeTrace>,
-    /// The error that has ended the output.
-    failure: Option<io::Error>,
-}
-
-impl RecordPrinter {
-    fn new(export: RecordExport) -> RecordPrinter {
-        RecordPrinter {
-            export,
-            transfers: Vec::new(),
-            transactions: TransactionLog::default(),
-            outcomes: None,
-            failure: None,
-        }
-    }
-
-    /// Processes the PDU that was dissected last.
-    fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        if self.failure.is_some() {
-            return;
-        }
-        // An earlier packet has not matched the filter.
-        if self.transfers.last().is_some_and(|last| last.frame != pdu.frame.frame) {
-            self.transfers.clear();
-        }
-        self.transfers
-            .extend(self.export.read_pdu(dissection, pdu, tape, analysis.state()));
-        self.print(analysis.state());
-    }
-
-    /// Exports the batches of the current packet, which has this frame number.
-    pub(crate) fn on_filter_match(&mut self, frame: u32, analysis: &Analysis) {
-        for mut transfer in self.transfers.drain(..) {
-            if transfer.frame == frame {
-                transfer.resolve_transaction(|write| self.transactions.outcome_of(write));
-                transfer.resolve_outcomes(|_| self.outcomes.as_ref());
-                self.export.add(transfer, analysis.state());
-            }
-        }
-        self.print(analysis.state());
-    }
-
-    /// Prints the records whose outcome is known.
-    fn print(&mut self, state: &State) {
-        if self.failure.is_none() {
-            self.failure = self.try_print(state).err();
-        }
-    }
-
-    fn try_print(&mut self, state: &State) -> io::Result<()> {
-        if !self.export.has_records() {
-            return Ok(());
-        }
-        flush_stdout();
-        let mut out = BufWriter::new(io::stdout().lock());
-        self.export.write_records(true, state, &mut out)?;
-        out.flush()
-    }
-
-    /// Prints the records that still wait for a response, which the next session could not match.
-    fn end_session(&mut self, state: &State) {
-        self.transfers.clear();
-        self.export.finish(state);
-        self.print(state);
-        self.export.restart();
-    }
-
-    /// Prints the remaining records, and returns `of_capture` together with what the export itself could not read.
-    fn finish(mut self, of_capture: Vec<NotRead>, state: &State) -> io::Result<Vec<NotRead>> {
-        self.export.finish(state);
-        self.print(state);
-        if let Some(error) = self.failure {
-            return Err(error);
-        }
-        self.export.filter.clients.require_known(state)?;
-        let not_read = self.export.not_read(of_capture, state);
-        self.export.filter.topics.require_known(&not_read, state)?;
-        Ok(not_read)
     }
 }

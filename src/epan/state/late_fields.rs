@@ -11,6 +11,7 @@ use kraft_report::not_read::describe_analysis_off;
 use kraft_report::{describe_first_unnamed_topic, describe_never_named_topic};
 
 use crate::epan::program::command_line::TsharkOptions;
+use crate::epan::program::demand::has_field;
 
 /// What a field needs of later packets.
 #[derive(Clone, Copy, PartialEq)]
@@ -79,11 +80,6 @@ impl FieldReaders<'_> {
         }
         fields
     }
-}
-
-fn has_field(filter: &str, name: &str) -> bool {
-    let mut words = filter.split(|c: char| !c.is_ascii_alphanumeric() && c != '.' && c != '_');
-    words.any(|word| word == name)
 }
 
 /// How to get a field from the second pass.

@@ -6,6 +6,7 @@ pub(super) mod frames;
 pub(super) mod late_fields;
 mod object_list;
 pub(super) mod plugin;
+pub(super) mod record_printer;
 pub(super) mod reordering;
 mod request_frames;
 pub(super) mod session;

@@ -5,7 +5,8 @@ use kraft_datum::DatumDecoder;
 use kraft_net::{Segment, Side};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::ConnectionId;
-use kraft_report::{EvidenceLog, Marks, TappedPdu, Taps};
+use kraft_report::{EventMarker, EvidenceLog, Marks, MessageCounts, TappedPdu, Taps};
+use kraft_state::Frontend;
 
 use super::exports::Exports;
 use super::flows::Flows;
@@ -44,7 +45,11 @@ pub(crate) struct Plugin {
     pub(crate) taps: Taps,
     /// The messages that may prove an entry of the report.
     pub(crate) evidence: EvidenceLog,
-    /// The frames that are evidence. `ui/marks.rs` decides when they are computed and shown.
+    /// The events for the marks, if there are later passes.
+    pub(crate) events: EventMarker,
+    /// The numbers for the toolbar, in the GUI.
+    pub(crate) counts: MessageCounts,
+    /// The frames that are evidence or have events. `ui/marks.rs` decides when they are computed and shown.
     pub(crate) marks: Marks,
     /// The state of `-z kraft,records` and the like.
     pub(crate) exports: Exports,
@@ -71,6 +76,7 @@ impl Plugin {
     pub(crate) fn begin_packet(&mut self) {
         self.taps.begin_packet();
         self.objects.begin_packet();
+        self.exports.begin_packet();
         self.paint.json_items = 0;
     }
 
@@ -121,17 +127,28 @@ impl Plugin {
     }
 
     /// Stores the PDU that was dissected last, until epan says which filters the packet matches. In the first pass, also
-    /// keeps it as evidence.
+    /// keeps what later passes need of it.
     pub(crate) fn tap(&mut self, pdu: &Pdu, is_first_pass: bool) {
         let Some(dissection) = &self.dissection else { return };
-        if !self.analysis.engine().depth.diagnoses() {
+        let (state, depth) = (self.analysis.state(), self.analysis.engine().depth);
+        if is_first_pass && state.ledger.is_traced() {
+            self.exports.transactions.on_pdu(dissection, pdu, &self.tape, state);
+        }
+        if !depth.diagnoses() {
             return;
         }
-        if let Some(tapped) = TappedPdu::new(dissection, pdu, &self.tape, self.analysis.state()) {
-            if is_first_pass && self.analysis.engine().depth.prepares_report() {
-                self.evidence.add_pdu(&tapped, &self.analysis);
-            }
-            self.taps.add_pdu(tapped, &self.analysis);
+        let Some(tapped) = TappedPdu::new(dissection, pdu, &self.tape, state) else {
+            return;
+        };
+        if is_first_pass && depth.prepares_report() {
+            self.evidence.add_pdu(&tapped, &self.analysis);
         }
+        if is_first_pass && self.has_later_passes {
+            self.events.add_pdu(&tapped, &self.analysis);
+        }
+        if is_first_pass && state.capture.coverage.frontend == Frontend::Gui {
+            self.counts.add_pdu(&tapped, state);
+        }
+        self.taps.add_pdu(tapped, &self.analysis);
     }
 }

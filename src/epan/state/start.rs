@@ -7,7 +7,7 @@ use kraft_datum::DatumDecoder;
 use kraft_diagnosis::checks::Verification;
 use kraft_net::ports::Ports;
 use kraft_protocol::util::{TimeDelta, TopicList};
-use kraft_report::{EvidenceLog, Taps};
+use kraft_report::{EventMarker, EvidenceLog, MessageCounts, Taps};
 
 use super::flows::Flows;
 use super::frames::{Fingerprints, FrameNumbers};
@@ -59,6 +59,8 @@ pub(crate) fn start_analysis(turn: &mut Turn) {
         plugin.flows = Flows::default();
         plugin.taps = Taps::default();
         plugin.evidence = EvidenceLog::default();
+        plugin.events = EventMarker::default();
+        plugin.counts = MessageCounts::default();
 
         let schemas = preferences.schemas.get();
         plugin.paint.decoder = schemas

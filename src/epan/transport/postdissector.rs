@@ -1,4 +1,4 @@
-//! Ends each frame of any protocol, and shows its findings about a connection and its marks.
+//! Ends each frame of any protocol, and shows its findings about a connection, its events and its marks.
 
 use std::sync::Once;
 
@@ -9,7 +9,7 @@ use crate::epan::dissect::connections::has_connection;
 use crate::epan::dissect::needs::needs_whole_tree;
 use crate::epan::dissect::warnings;
 use crate::epan::fields::registry;
-use crate::epan::paint::{self, Packet, paint_connection, paint_marks};
+use crate::epan::paint::{self, Packet, paint_connection, paint_events, paint_marks};
 use crate::epan::program::demand::TSHARK;
 use crate::epan::program::protocol::{self, SHORT_NAME};
 use crate::epan::state::plugin::Plugin;
@@ -98,12 +98,24 @@ fn end_frame(call: &mut Call) -> Result<(), Exception> {
             paint_connection(packet, &plugin.analysis, &plugin.frames);
         })?;
     }
-    if marks::exist(&mut call.turn, packet) {
-        paint_frame(call, frame, |packet, plugin| {
-            paint_marks(packet, &plugin.analysis, &plugin.marks);
-        })?;
+    if marks::are_known(&mut call.turn, packet)
+        && with_plugin(&call.turn, |plugin| plugin.marks.has_frame(frame)) == Some(true)
+    {
+        paint_marked_frame(call, frame)?;
     }
     Ok(())
+}
+
+fn paint_marked_frame(call: &Call, frame: u32) -> Result<(), Exception> {
+    let has_events = with_plugin(&call.turn, |plugin| !plugin.marks.events_in(frame).is_empty()) == Some(true);
+    let is_timeline = has_events && marks::is_timeline_shown(&call.turn);
+    if is_timeline {
+        call.packet.clear_info_fence();
+    }
+    paint_frame(call, frame, |packet, plugin| {
+        paint_events(packet, plugin.marks.events_in(frame), is_timeline);
+        paint_marks(packet, &plugin.analysis, &plugin.marks);
+    })
 }
 
 /// From 4.4 on, a new frame counts as displayed. tshark never corrects that, and so does not save it when a displayed frame
@@ -119,7 +131,7 @@ fn allow_saving_as_dependency(call: &Call) {
     }
 }
 
-fn paint_frame(call: &Call, frame: u32, paint: fn(&Packet, &Plugin)) -> Result<(), Exception> {
+fn paint_frame(call: &Call, frame: u32, paint: impl FnOnce(&Packet, &Plugin)) -> Result<(), Exception> {
     let whole_tree = needs_whole_tree(call);
     call.packet.set_current_protocol(SHORT_NAME);
     Painting::run(call, call.bytes, |painting| {

@@ -34,9 +34,9 @@ pub(super) struct Evidence {
 /// The content of the Diagnosis window.
 #[derive(Debug, Default)]
 pub(super) struct WindowContent {
-    /// The last report of all frames that were read, or `Err` if creating it panicked. It stays while Wireshark reads
+    /// The last report of all frames that were read, or the message that says why there is none. It stays while Wireshark reads
     /// the frames again for a filter.
-    pub(super) report: Option<Result<Report, ()>>,
+    pub(super) report: Option<Result<Report, String>>,
     /// The index of the entry that is shown on top.
     selected: usize,
     pub(super) is_masked: bool,
@@ -89,12 +89,15 @@ impl WindowContent {
 
     /// Renders the report with the selected entry on top. Returns `None` before the first report.
     pub(super) fn view(&self) -> Option<View> {
-        self.report.as_ref()?;
-        let failure = || View {
-            text: INTERNAL_ERROR.summary.to_owned(),
+        let of_message = |text: &str| View {
+            text: text.to_owned(),
             ..View::default()
         };
-        Some(catch_panic(|| self.render()).flatten().unwrap_or_else(failure))
+        if let Err(message) = self.report.as_ref()? {
+            return Some(of_message(message));
+        }
+        let rendered = catch_panic(|| self.render()).flatten();
+        Some(rendered.unwrap_or_else(|| of_message(INTERNAL_ERROR.summary)))
     }
 
     fn render(&self) -> Option<View> {

@@ -1,14 +1,15 @@
-//! Decides when the evidence for the report's problems and warnings is marked: only after the first pass has ended, because any
-//! frame can change the verdict.
+//! Decides when the events, and the evidence for the report's problems and warnings, are marked: only after the first pass has
+//! ended, because any frame can change the verdict.
 //!
 //! epan announces that end for a file and for a live capture, but not for a redissection. So the marks are also computed at the
 //! first frame that is revisited while Wireshark is not reading. That is too late for the display filter, which runs during the
 //! redissection. A redissection that only serves to show the marks therefore keeps them.
 
-use kraft_protocol::schema::generated::MARK_FIELDS;
+use kraft_protocol::schema::generated::{EVENT, MARK_FIELDS};
 use kraft_report::Marks;
 
 use crate::epan::fields::INTERNAL_ERROR;
+use crate::epan::program::demand::{TSHARK, has_field};
 use crate::epan::program::protocol;
 use crate::epan::state::session::with_plugin;
 use crate::epan::wrappers::gui::{self, CaptureFile, ReadState};
@@ -17,8 +18,8 @@ use crate::epan::wrappers::{Global, PacketInfo, Turn};
 
 #[derive(Default)]
 struct MarkState {
-    /// Whether any frame has a mark; `None` until they are computed.
-    exist: Option<bool>,
+    /// Whether there is a problem or a warning; `None` until the marks are computed.
+    has_entries: Option<bool>,
     /// Whether a frame was shown before the first pass ended, as in a live capture.
     has_unmarked_row: bool,
     /// Whether a redissection was requested for such rows. Wireshark starts it later.
@@ -40,19 +41,19 @@ fn has_unread_frames(turn: &Turn) -> bool {
     CaptureFile::get(turn).is_some_and(|file| file.is_read_at_once() && analyzed() < Some(file.frame_count()))
 }
 
-/// Finds the evidence for the entries of the report, unless that is done. Returns whether any frame has a mark.
+/// Computes the marks, unless that is done. Returns whether there is a problem or a warning.
 fn compute(turn: &mut Turn) -> bool {
-    if let Some(exist) = STATE.get(turn).exist {
-        return exist;
+    if let Some(has_entries) = STATE.get(turn).has_entries {
+        return has_entries;
     }
-    let exist = with_plugin(turn, |plugin| {
+    let has_entries = with_plugin(turn, |plugin| {
         if protocol::is_enabled() {
-            plugin.marks = Marks::new(&plugin.analysis, &mut plugin.evidence);
+            plugin.marks = Marks::new(&plugin.analysis, &mut plugin.evidence, &mut plugin.events);
         }
-        !plugin.marks.is_empty()
+        plugin.marks.has_entries()
     });
-    STATE.get(turn).exist = Some(exist == Some(true));
-    if exist.is_none() {
+    STATE.get(turn).has_entries = Some(has_entries == Some(true));
+    if has_entries.is_none() {
         warn(
             turn,
             &format!(
@@ -61,7 +62,7 @@ fn compute(turn: &mut Turn) -> bool {
             ),
         );
     }
-    exist == Some(true)
+    has_entries == Some(true)
 }
 
 /// Whether any frame has a mark in the first pass.
@@ -70,17 +71,26 @@ pub(crate) fn exist_in_first_pass(turn: &Turn) -> bool {
     STATE.get(turn).are_kept
 }
 
-/// Whether any frame has a mark in the pass that dissects this packet.
+/// Whether the marks are known in the pass that dissects this packet.
 #[inline]
-pub(crate) fn exist(turn: &mut Turn, packet: PacketInfo) -> bool {
+pub(crate) fn are_known(turn: &mut Turn, packet: PacketInfo) -> bool {
     if !packet.is_visited() {
         return exist_in_first_pass(turn);
     }
-    if STATE.get(turn).exist.is_none() && (is_reading(turn) || has_unread_frames(turn)) {
+    if STATE.get(turn).has_entries.is_none() && (is_reading(turn) || has_unread_frames(turn)) {
         STATE.get(turn).has_unmarked_row = true;
         return false;
     }
-    compute(turn)
+    compute(turn);
+    true
+}
+
+/// Whether the display filter selects events, so that the packet list is a timeline.
+pub(crate) fn is_timeline_shown(turn: &Turn) -> bool {
+    match &*TSHARK {
+        Some(options) => has_field(&options.display_filter, EVENT.name()),
+        None => CaptureFile::get(turn).is_some_and(|file| has_field(&file.display_filter(), EVENT.name())),
+    }
 }
 
 /// Refreshes what the GUI has derived from frames without marks. Only a redissection recolors the packet list. Applying the
@@ -91,13 +101,14 @@ pub(crate) fn on_first_pass_done(turn: &mut Turn) {
         return;
     };
     let has_unmarked_row = STATE.get(turn).has_unmarked_row;
-    if !(has_unmarked_row || reads_marks(&filter)) || has_unread_frames(turn) || !compute(turn) {
+    if !(has_unmarked_row || reads_marks(&filter)) || has_unread_frames(turn) {
         return;
     }
-    if has_unmarked_row {
+    let has_entries = compute(turn);
+    if has_entries && has_unmarked_row {
         STATE.get(turn).awaits_redissection = true;
         gui::redissect(turn);
-    } else {
+    } else if has_entries || is_timeline_shown(turn) {
         gui::request_filter(turn, &filter);
     }
 }

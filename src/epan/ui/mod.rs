@@ -1,4 +1,4 @@
-//! What the user opens: the menu, the Diagnosis window, tables, statistics, exports, and the options `-z` of tshark.
+//! What the user opens: the menu, the toolbar, the Diagnosis window, tables, statistics, exports, and the options `-z` of tshark.
 
 mod diagnosis;
 mod filters;
@@ -8,9 +8,11 @@ mod menu;
 pub(super) mod objects;
 pub(super) mod options;
 mod page;
+pub(super) mod records;
 mod rich_text;
 pub(super) mod statistics;
 pub(super) mod tables;
+pub(super) mod toolbar;
 pub(super) mod window;
 
 use super::wrappers::Turn;
@@ -27,6 +29,7 @@ pub(super) fn register() {
         let sections = tables::sections();
         tables::register(&sections);
         menu::register(&sections);
+        toolbar::register();
     }
 }
 
@@ -34,4 +37,6 @@ pub(super) fn on_file_opened(turn: &mut Turn) {
     window::on_file_opened(turn);
     marks::on_file_opened(turn);
     objects::on_file_opened(turn);
+    tables::on_file_opened(turn);
+    toolbar::on_file_opened(turn);
 }

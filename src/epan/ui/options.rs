@@ -7,6 +7,7 @@ use std::io::{self, BufWriter, ErrorKind, Write};
 use kraft_analysis::AnalysisScope;
 use kraft_diagnosis::AnalysisDepth;
 use kraft_protocol::bytes::Tape;
+use kraft_report::not_read::describe_rows;
 use kraft_report::{EVENTS_TAP, HTML_TAP, JSON_TAP, NameMasker, REPORT_TAP, Report, Scope, Style, Tap, TapId};
 
 use super::{objects, tables};
@@ -16,7 +17,7 @@ use crate::epan::program::option_arguments::OptionArguments;
 use crate::epan::program::{demand, preferences, protocol};
 use crate::epan::state::plugin::Plugin;
 use crate::epan::state::session::{AHEAD_OF, end_reading, frame_of, with_plugin};
-use crate::epan::wrappers::program::{flush_stdout, warn_in_tshark};
+use crate::epan::wrappers::program::{flush_stdout, is_tshark, warn_in_tshark};
 use crate::epan::wrappers::taps::{self, Listener, StatisticsOption};
 use crate::epan::wrappers::{Global, PacketInfo, Turn};
 
@@ -85,7 +86,11 @@ pub(crate) fn set_depth(turn: &Turn) {
             skips_latency: !analyzes,
             skips_group_histories: !may_ask_for_report,
             skips_idle: false,
-            traces_records: plugin.exports.records.is_some() && plugin.exports.has_second_pass,
+            traces_records: if is_tshark() {
+                plugin.exports.records.is_some() && plugin.exports.has_second_pass
+            } else {
+                analyzes
+            },
         });
     });
 }
@@ -165,11 +170,7 @@ impl Listener for ExportPrinter {
     fn on_packet(&self, turn: &mut Turn, packet: PacketInfo) -> bool {
         if self.export == Export::Records {
             let frame = frame_of(turn, packet);
-            with_plugin(turn, |plugin| {
-                if let Some(records) = &mut plugin.exports.records {
-                    records.on_filter_match(frame, &plugin.analysis);
-                }
-            });
+            with_plugin(turn, |plugin| plugin.exports.on_filter_match(frame, &plugin.analysis));
         }
         true
     }
@@ -219,6 +220,9 @@ impl Listener for ReportPrinter {
 impl ReportPrinter {
     /// Closes the tap, and returns its report.
     fn take_report(&self, plugin: &mut Plugin) -> io::Result<Report> {
+        if let Some(entry) = describe_rows(plugin.analysis.state()) {
+            return Err(io::Error::new(ErrorKind::InvalidInput, entry.to_string()));
+        }
         // Free the tape of the last message, so that the report can reuse its memory.
         plugin.tape = Tape::new();
         let scope = if plugin.analysis.engine().depth.diagnoses() {

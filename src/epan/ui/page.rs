@@ -1,4 +1,4 @@
-//! The places for the report as a page of HTML.
+//! The places for the report as a page of HTML, and for other files with private data.
 
 use std::env;
 use std::io;
@@ -22,12 +22,7 @@ pub(super) fn private_folder() -> Result<TempDir, String> {
     let mut builder = tempfile::Builder::new();
     #[cfg(unix)]
     builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
-    let message = |_: io::Error| {
-        format!(
-            "No folder can be created in {}. Click Save HTML instead.",
-            env::temp_dir().display()
-        )
-    };
+    let message = |_: io::Error| format!("No folder can be created in {}", env::temp_dir().display());
     builder.prefix("kraft-").tempdir().map_err(message)
 }
 

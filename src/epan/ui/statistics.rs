@@ -21,9 +21,8 @@ use crate::epan::wrappers::{self, Buffer, PacketInfo, Registered, ResponseTimes,
 /// The row above those of the APIs.
 const MESSAGES: &str = "Messages";
 
-/// The last row of the response times, after one for each API key. It has the time that servers spent in long polls, waiting
-/// for new records as the clients had asked. That time is not counted in the response time of Fetch.
-const LONG_POLL_ROW: u8 = 127;
+/// The number of rows in each table of response times. The index of a row is its API key.
+const API_ROWS: u8 = 128;
 
 /// epan warns of each entry beyond 5000 in a packet. Only crafted packets have so many PDUs.
 const MAX_QUEUED_PDUS: u32 = 2000;
@@ -129,18 +128,18 @@ impl CountedMessage {
         vec![MESSAGES.into(), api.into(), version, direction.into()]
     }
 
-    /// The rows of the response times that it adds to.
+    /// What it adds to the response times, and to the time that servers have waited for new records as the clients had asked.
     fn times(self) -> [Option<(u8, TimeDelta)>; 2] {
         let row = self
             .api
             .and_then(|api| u8::try_from(api.key).ok())
-            .filter(|row| *row < LONG_POLL_ROW);
+            .filter(|row| *row < API_ROWS);
         let Some((row, time)) = row.zip(self.response_time.filter(|time| time.0 >= 0)) else {
             return [None; 2];
         };
         [
             Some((row, time - self.long_poll)),
-            (self.long_poll.0 > 0).then_some((LONG_POLL_ROW, self.long_poll)),
+            (self.long_poll.0 > 0).then_some((row, self.long_poll)),
         ]
     }
 }
@@ -151,11 +150,10 @@ fn describe_response_times(turn: &mut Turn) -> ResponseTimes {
     }
     let name = |key: u8| schema::api(key.into()).map_or_else(|| format!("API key {key}"), |api| api.name.to_owned());
     ResponseTimes {
-        title: c"Kafka KRaft",
-        short_title: c"KRaft",
+        titles: [[c"Kafka KRaft", c"KRaft"], [c"Kafka KRaft long polls", c"Long polls"]],
         heading: c"API",
         field: c"kraft.api_key",
-        rows: (0..LONG_POLL_ROW).map(name).chain(["Long poll".to_owned()]).collect(),
+        rows: (0..API_ROWS).map(name).collect(),
     }
 }
 
@@ -203,12 +201,12 @@ mod tests {
     }
 
     #[test]
-    fn a_long_poll_has_its_own_row_and_no_key_leads_outside_the_table() {
+    fn a_long_poll_has_its_own_table_and_no_key_leads_outside_the_table() {
         assert_eq!(
             response(1, 12).times(),
-            [Some((1, TimeDelta(100))), Some((LONG_POLL_ROW, TimeDelta(400)))]
+            [Some((1, TimeDelta(100))), Some((1, TimeDelta(400)))]
         );
-        for key in [-1, 127, 300] {
+        for key in [-1, 128, 300] {
             assert_eq!(response(key, 0).times(), [None; 2]);
         }
     }

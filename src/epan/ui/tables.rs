@@ -113,6 +113,15 @@ pub(crate) fn count_frame(turn: &Turn, number: u32) {
     REFRESH.get(turn).last_counted_frame = number;
 }
 
+/// The last frame that the tap gets in a pass over the frames so far.
+pub(super) fn last_counted_frame(turn: &Turn) -> u32 {
+    REFRESH.get(turn).last_counted_frame
+}
+
+pub(super) fn on_file_opened(turn: &Turn) {
+    count_frame(turn, 0);
+}
+
 /// Shows the rows of all windows, if that is due after this packet.
 #[inline]
 pub(crate) fn refresh_windows(turn: &Turn, packet: PacketInfo) {

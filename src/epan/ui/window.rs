@@ -4,6 +4,7 @@
 use std::env;
 use std::path::Path;
 
+use kraft_report::not_read::describe_rows;
 use kraft_report::{DIAGNOSIS_TAP, Tap, TapId};
 use tempfile::TempDir;
 
@@ -128,22 +129,25 @@ fn update(turn: &Turn, is_forced: bool) {
         return;
     }
     let report = with_plugin(turn, |plugin| {
+        if let Some(entry) = describe_rows(plugin.analysis.state()) {
+            return Some(Err(entry.to_string()));
+        }
         // The report would be wrong if the window has seen fewer frames than the analysis. After Stop, the report says so.
         let stopped_at = plugin.analysis.state().capture.coverage.stopped_at;
         if frame < stopped_at.unwrap_or_else(|| plugin.frames.last_shown()) {
             return None;
         }
         let Some(tap) = plugin.taps.get_mut(TAP) else {
-            return Some(Tap::new(DIAGNOSIS_TAP).report(&plugin.analysis, None));
+            return Some(Ok(Tap::new(DIAGNOSIS_TAP).report(&plugin.analysis, None)));
         };
         tap.set_unfiltered(!plugin.frames.has_drops());
-        Some(tap.report(&plugin.analysis, Some(&mut plugin.evidence)))
+        Some(Ok(tap.report(&plugin.analysis, Some(&mut plugin.evidence))))
     });
-    match report {
-        Some(Some(report)) if is_forced || state.content.is_outdated_by(&report) => state.content.replace(report),
-        Some(_) => return,
-        // After a panic, the window says so, instead of showing an outdated report.
-        None => state.content.report = Some(Err(())),
+    // After a panic, the window says so, instead of showing an outdated report.
+    match report.unwrap_or_else(|| Some(Err(INTERNAL_ERROR.summary.to_owned()))) {
+        Some(Ok(report)) if is_forced || state.content.is_outdated_by(&report) => state.content.replace(report),
+        Some(Err(message)) => state.content.report = Some(Err(message)),
+        _ => return,
     }
     state.reported_frame = frame;
     drop(state);
@@ -386,7 +390,7 @@ fn open_page(turn: &mut Turn) -> Result<String, String> {
     if STATE.get(turn).reported_frame == 0 {
         return Err("There is no report yet. Choose Kafka > Report in browser again when it appears.".to_owned());
     }
-    let folder = page::private_folder()?;
+    let folder = page::private_folder().map_err(|message| format!("{message}. Click Save HTML instead."))?;
     let path = page::unused_path(folder.path()).to_string_lossy().into_owned();
     STATE.get(turn).page_folder = Some(folder);
     save_page(turn, &path)?;

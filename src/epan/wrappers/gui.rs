@@ -14,7 +14,7 @@ use super::text::{c_string, copy, glib_string, is_set, leak};
 use super::turn::{Registered, Stateless, Turn, enter};
 
 /// The functions of `plugin_if.h`. tshark 5.0 would reject a plugin that imports them, so they are looked up.
-fn functions() -> &'static sys::kraft_gui_functions {
+pub(super) fn functions() -> &'static sys::kraft_gui_functions {
     /// # Safety
     /// `F` must be an optional pointer to a function with the type of the one that has this name.
     unsafe fn find<F>(name: &CStr) -> F {
@@ -33,6 +33,10 @@ fn functions() -> &'static sys::kraft_gui_functions {
             add_submenu: find(c"ext_menubar_add_submenu"),
             add_entry: find(c"ext_menubar_add_entry"),
             add_separator: find(c"ext_menubar_add_separator"),
+            register_toolbar: find(c"ext_toolbar_register_toolbar"),
+            add_toolbar_entry: find(c"ext_toolbar_add_entry"),
+            update_toolbar_data: find(c"ext_toolbar_update_data"),
+            update_toolbar_value: find(c"ext_toolbar_update_value"),
         }
     })
 }

@@ -42,6 +42,7 @@ pub(super) mod taps;
 mod text;
 mod text_window;
 pub(super) mod threads;
+mod toolbar;
 mod turn;
 
 pub(super) use self::buffer::Buffer;
@@ -65,4 +66,5 @@ pub(super) use self::protocol::Protocol;
 pub(super) use self::statistics::{ResponseTimes, StatisticsTree, register_response_times, register_tree};
 pub(super) use self::table_window::{TableColumn, TableDescription, TableListener, TableWindow};
 pub(super) use self::text_window::TextWindow;
+pub(super) use self::toolbar::{Selector, Toolbar};
 pub(super) use self::turn::{Global, Registered, Turn};

@@ -351,6 +351,13 @@ impl<'p> PacketInfo<'p> {
         }
     }
 
+    /// Lets the next text replace all of Info, including what earlier dissectors have protected.
+    pub(crate) fn clear_info_fence(self) {
+        let columns = member!(self, cinfo);
+        // SAFETY: the function accepts null.
+        unsafe { sys::col_clear_fence(columns, sys::COL_INFO as c_int) };
+    }
+
     /// Sets the Protocol column, and adds a remark to Info, for a frame in which nothing is painted.
     pub(crate) fn add_remark(self, protocol: &'static CStr, remark: &CStr) {
         let columns = member!(self, cinfo);

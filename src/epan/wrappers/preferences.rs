@@ -42,6 +42,13 @@ impl PreferenceModule {
         FlagPreference(value)
     }
 
+    /// Adds a line of text to the dialog.
+    pub(crate) fn add_text(self, texts: PreferenceTexts) {
+        let [name, title, description] = texts.map(CStr::as_ptr);
+        // SAFETY: the texts are never freed.
+        unsafe { sys::prefs_register_static_text_preference(self.0.as_ptr(), name, title, description) };
+    }
+
     pub(crate) fn add_number(self, texts: PreferenceTexts, default: u32) -> NumberPreference {
         const BASE: c_uint = 10;
         let ([name, title, description], value) = (texts.map(CStr::as_ptr), leak_cell(default));

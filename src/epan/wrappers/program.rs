@@ -4,7 +4,7 @@ use std::ffi::{CStr, c_int};
 
 use super::exception::{Exception, NOT_THROWN};
 use super::sys;
-use super::text::{borrow, c_string};
+use super::text::{borrow, c_string, copy, is_set};
 use super::threads::assert_epan_thread;
 use super::turn::{Stateless, Turn, enter};
 
@@ -83,6 +83,12 @@ pub(crate) fn call_at<F: Fn(&mut Turn) + Stateless>(moment: Moment, _: F) {
 pub(crate) fn is_tshark() -> bool {
     // SAFETY: the name is null, or lives as long as the program.
     unsafe { borrow(sys::g_get_prgname()) == c"tshark" }
+}
+
+/// The name of the current configuration profile; `None` for the default one.
+pub(crate) fn profile_name() -> Option<String> {
+    // SAFETY: the functions only read the name, which ends with NUL.
+    unsafe { (!is_set(sys::is_default_profile())).then(|| copy(sys::get_profile_name())) }
 }
 
 /// Prints a line on standard error, or opens a message box in Wireshark, which handles events meanwhile.

@@ -78,10 +78,13 @@ where
     };
 }
 
-/// The description of a table of service response times. epan hides rows without values.
+/// The number of tables of service response times.
+const TABLES: usize = 2;
+
+/// The description of those tables, which have the same rows. epan hides rows without values.
 pub(crate) struct ResponseTimes {
-    pub(crate) title: &'static CStr,
-    pub(crate) short_title: &'static CStr,
+    /// The title and the short title of each.
+    pub(crate) titles: [[&'static CStr; 2]; TABLES],
     /// The heading of the first column.
     pub(crate) heading: &'static CStr,
     /// The field whose value is the index of a row.
@@ -89,12 +92,12 @@ pub(crate) struct ResponseTimes {
     pub(crate) rows: Vec<String>,
 }
 
-/// Registers the service response times of the plugin. `times` returns the rows that some data of the tap adds a time to, and
-/// must only name rows that `describe` has.
+/// Registers the service response times of the plugin. `times` returns the row of each table that some data of the tap adds a
+/// time to, and must only name rows that `describe` has.
 pub(crate) fn register_response_times<T: Copy, D, R>(tap: &Tap<T>, _describe: D, _times: R)
 where
     D: Fn(&mut Turn) -> ResponseTimes + Stateless,
-    R: Fn(T) -> [Option<(u8, TimeDelta)>; 2] + Stateless,
+    R: Fn(T) -> [Option<(u8, TimeDelta)>; TABLES] + Stateless,
 {
     const { assert!(size_of::<T>() > 0) };
     // SAFETY: the name is static, and the tap only passes a `T`.
@@ -102,9 +105,9 @@ where
         sys::register_srt_table(
             Protocol::own().0,
             tap.name.as_ptr(),
-            1,
+            TABLES as c_int,
             Some(add_times::<T, R>),
-            Some(add_table::<D>),
+            Some(add_tables::<D>),
             None,
         );
     };
@@ -112,41 +115,35 @@ where
 
 /// # Safety
 /// `tables` must be epan's array of tables.
-unsafe extern "C" fn add_table<D: Fn(&mut Turn) -> ResponseTimes + Stateless>(
+unsafe extern "C" fn add_tables<D: Fn(&mut Turn) -> ResponseTimes + Stateless>(
     _: *mut sys::register_srt,
     tables: *mut sys::GArray,
 ) {
     enter(|turn| {
         let ResponseTimes {
-            title,
-            short_title,
+            titles,
             heading,
             field,
             rows,
         } = D::conjure()(turn);
-        let [title, short_title, heading, field] = [title, short_title, heading, field].map(CStr::as_ptr);
-        // SAFETY: as the caller promises. The texts are static, except for the names of rows, which epan copies.
-        unsafe {
-            let table = sys::init_srt_table(
-                title,
-                short_title,
-                tables,
-                rows.len() as c_int,
-                heading,
-                field,
-                ptr::null_mut(),
-            );
-            for (index, name) in (0..).zip(&rows) {
-                sys::init_srt_table_row(table, index, c_string(name).as_ptr());
+        for [title, short_title] in titles {
+            let [title, short_title, heading, field] = [title, short_title, heading, field].map(CStr::as_ptr);
+            // SAFETY: as the caller promises. The texts are static, except for the names of rows, which epan copies.
+            unsafe {
+                let count = rows.len() as c_int;
+                let table = sys::init_srt_table(title, short_title, tables, count, heading, field, ptr::null_mut());
+                for (index, name) in (0..).zip(&rows) {
+                    sys::init_srt_table_row(table, index, c_string(name).as_ptr());
+                }
             }
         }
     });
 }
 
 /// # Safety
-/// `tables` must point to an `srt_data_t` whose first table is from [`add_table`], `packet` must be the current packet, and
+/// `tables` must point to an `srt_data_t` whose tables are from [`add_tables`], `packet` must be the current packet, and
 /// `data` must point to a `T`.
-unsafe extern "C" fn add_times<T: Copy, R: Fn(T) -> [Option<(u8, TimeDelta)>; 2] + Stateless>(
+unsafe extern "C" fn add_times<T: Copy, R: Fn(T) -> [Option<(u8, TimeDelta)>; TABLES] + Stateless>(
     tables: *mut c_void,
     packet: *mut sys::packet_info,
     _: *mut sys::epan_dissect_t,
@@ -155,11 +152,11 @@ unsafe extern "C" fn add_times<T: Copy, R: Fn(T) -> [Option<(u8, TimeDelta)>; 2]
 ) -> sys::tap_packet_status {
     // SAFETY: as the caller promises. epan aborts for a row that the table lacks.
     status(enter(|_| unsafe {
-        let table = *(*(*tables.cast::<sys::srt_data_t>()).srt_array)
-            .data
-            .cast::<*mut sys::srt_stat_table>();
+        let array = (*tables.cast::<sys::srt_data_t>()).srt_array;
+        let tables: [*mut sys::srt_stat_table; TABLES] = *(*array).data.cast();
         let times = R::conjure()(*data.cast());
-        for (row, time) in times.into_iter().flatten() {
+        for (table, entry) in tables.into_iter().zip(times) {
+            let Some((row, time)) = entry else { continue };
             // epan measures from a given start to the time of the packet.
             sys::add_srt_table_data(
                 table,

@@ -7,6 +7,7 @@ pub mod capture;
 pub mod codecs;
 pub mod connection;
 pub mod datum;
+pub mod files;
 pub mod framings;
 pub mod invariants;
 pub mod mutator;

@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+import struct
 import subprocess
 import tempfile
 from collections.abc import Callable
@@ -120,6 +121,40 @@ def sharkd(shows_last_frame: bool, has_plugin: bool = True) -> Command:
         return Invocation([*wireshark_program(context, "sharkd", has_plugin), "-"], stdin=requests.encode())
 
     return prepare
+
+
+def on_rows(command: Command, as_udp: bool = False) -> Command:
+    """Runs a command on the file that `records -w` makes of the load, or on as many UDP packets of the same sizes."""
+
+    def prepare(context: Context) -> Invocation:
+        folder = Path(context.cleanup.enter_context(tempfile.TemporaryDirectory()))
+        path = folder / "rows.pcapng"
+        words = [str(context.build.kraftshark()), "records", str(context.load), "-w", str(path)]
+        subprocess.run(words, capture_output=True, check=True)
+        if as_udp:
+            rows, path = path, folder / "udp.pcap"
+            write_as_udp(rows, path)
+        # tshark may run as another user.
+        folder.chmod(0o755)
+        path.chmod(0o644)
+        return command(replace(context, load=path))
+
+    return prepare
+
+
+def write_as_udp(rows: Path, out: Path) -> None:
+    """Writes a packet to a port without a dissector for each frame of a little-endian pcapng file."""
+    packet_block = 6
+    with rows.open("rb") as source, out.open("wb") as file:
+        file.write(struct.pack("<IHH8xII", 0xA1B2C3D4, 2, 4, 1 << 18, 1))
+        while head := source.read(8):
+            kind, block_size = struct.unpack("<II", head)
+            body = source.read(block_size - len(head))
+            if kind == packet_block:
+                [size] = struct.unpack_from("<I", body, 12)
+                ip = struct.pack(">BxH4xBB2x8B", 0x45, size - 14, 64, 17, 192, 0, 2, 1, 192, 0, 2, 2)
+                headers = bytes(12) + b"\x08\x00" + ip + struct.pack(">HHH2x", 50_000, 50_001, size - 34)
+                file.write(struct.pack("<8xII", size, size) + headers.ljust(size, b"x"))
 
 
 def on_load(name: str, command: Command) -> Command:

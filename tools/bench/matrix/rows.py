@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from . import peers
-from .commands import Command, built_in, encode, explain, kraftshark, library, on_load, sharkd, tool, tshark
+from .commands import Command, built_in, encode, explain, kraftshark, library, on_load, on_rows, sharkd, tool, tshark
 from .framings import FRAMINGS
 from .loads import COMPRESSED, LARGE
 from .user_project import library_in_tests
@@ -135,6 +135,14 @@ def selections() -> Iterator[Row]:
     yield command_row("broker", "--since 10s --until=-10s", REPORT | EDITCAP)
 
 
+def files_of_records() -> Iterator[Row]:
+    """Writing rows against printing JSON, and a filter on them against one on as many UDP packets."""
+    udp = {"UDP": on_rows(built_in("-Y 'udp.dstport == 1'"), as_udp=True)}
+    for load in ["json", "tiny"]:
+        yield command_row(load, "records -w -", {"records": kraftshark("records")})
+        yield Row(load, "tshark -Y on rows", on_rows(tshark("""-Y 'kraft.key == "none"'""")), udp)
+
+
 def schemas() -> Iterator[Row]:
     """Each framing and a large registry, against the same orders behind a prefix with one schema."""
     with_prefix = {"prefix": on_load("avro", RECORDS_WITH_SCHEMAS)}
@@ -248,6 +256,7 @@ ROWS = [
     *encoding(),
     *records(),
     *selections(),
+    *files_of_records(),
     *schemas(),
     *batches(),
     *production_sizes(),

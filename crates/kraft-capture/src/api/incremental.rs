@@ -85,7 +85,7 @@ impl<'a> IncrementalReader<'a> {
     /// the selected time.
     pub fn narrowed_report(&mut self, narrowing: &Narrowing) -> io::Result<Report> {
         self.pipeline.processor.finish();
-        self.pipeline.times.require_packets()?;
+        self.pipeline.require_traffic()?;
         let scope = Scope::new(narrowing, self.pipeline.processor.sink.analysis.state())?;
         Ok(self.report_on(&scope))
     }

@@ -43,7 +43,7 @@ impl<'a> Messages<'a> {
             allows_incomplete,
         };
         if !messages.read_ahead() {
-            messages.pipeline.times.require_packets()?;
+            messages.pipeline.require_traffic()?;
             if !allows_incomplete {
                 require_complete(&messages.not_read())?;
             }

@@ -186,7 +186,7 @@ impl<'a> RecordReader<'a> {
     /// [`io::ErrorKind::InvalidInput`] if the captures have no packet in that time or no such client, or were read completely
     /// and have no such topic. Another kind if they could not be read again for the outcomes of records.
     pub fn require_known_names(&self) -> io::Result<()> {
-        self.require_packets()?;
+        self.require_traffic()?;
         // The names for Kafka's files were checked at the start.
         let RecordSource::Captures(pipeline) = &self.source else {
             return Ok(());
@@ -207,9 +207,9 @@ impl<'a> RecordReader<'a> {
         filter.topics.require_known(&self.not_read(), sink.analysis.state())
     }
 
-    fn require_packets(&self) -> io::Result<()> {
+    fn require_traffic(&self) -> io::Result<()> {
         match &self.source {
-            RecordSource::Captures(pipeline) => pipeline.times.require_packets(),
+            RecordSource::Captures(pipeline) => pipeline.require_traffic(),
             RecordSource::Log(_) => Ok(()),
         }
     }
@@ -247,7 +247,7 @@ impl<'a> Records<'a> {
     pub(crate) fn new(mut reader: RecordReader<'a>, allows_incomplete: bool) -> io::Result<Records<'a>> {
         let first = reader.read_record();
         if first.is_none() {
-            reader.require_packets()?;
+            reader.require_traffic()?;
         }
         if first.is_none() && !allows_incomplete {
             require_complete(&reader.not_read())?;

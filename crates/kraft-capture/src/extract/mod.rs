@@ -105,17 +105,23 @@ pub(crate) fn run(
     out: &mut dyn Write,
 ) -> io::Result<Extract> {
     let first_pass = pipeline.run(|progress, planner| {
-        if planner.redactor.as_ref().is_some_and(|redactor| redactor.has_failed) {
+        if planner.has_exported_pdu || planner.redactor.as_ref().is_some_and(|redactor| redactor.has_failed) {
             return ControlFlow::Break(());
         }
         on_progress(progress.as_pass(0))
     });
+    if pipeline.processor.sink.observer.has_exported_pdu {
+        pipeline.require_traffic()?;
+        let text = "The capture has Wireshark's exported PDUs, of which no extract can be made. Use the original capture, and \
+                    --keys if it has TLS";
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
+    }
     let planner = &mut pipeline.processor.sink.observer;
     planner.map.resolve_fragments();
     let (mut cleaner, distorted_messages) = planner.redactor.take().map(RedactionStage::finish).transpose()?.unzip();
     require_unbroken(first_pass)?;
     inputs.require_unchanged()?;
-    pipeline.times.require_packets()?;
+    pipeline.require_traffic()?;
 
     let source = pipeline.report(|planner, analysis| planner.tap.report(analysis));
     let sink = &pipeline.processor.sink;

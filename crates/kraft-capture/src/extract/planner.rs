@@ -9,6 +9,7 @@ use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::redact::MessageCleaner;
 use kraft_report::{TappedPdu, UnfilteredTap};
+use pcap_file::DataLink;
 
 use super::connection_map::ConnectionMap;
 use super::kept_names;
@@ -31,6 +32,8 @@ pub(crate) struct ExtractPlanner {
     secrets: HashMap<u32, SecretsId>,
     /// `None` if payloads are kept.
     pub(super) redactor: Option<RedactionStage>,
+    /// Whether a frame is an exported PDU, in which the redactor would find nothing to overwrite.
+    pub(super) has_exported_pdu: bool,
 }
 
 impl ExtractPlanner {
@@ -79,6 +82,7 @@ impl PduObserver for ExtractPlanner {
 
     fn on_packet(&mut self, packet: &Packet) {
         self.fingerprints.push(fingerprint(packet));
+        self.has_exported_pdu |= packet.link == DataLink::WIRESHARK_UPPER_PDU;
         if let Some(redactor) = &mut self.redactor {
             redactor.now = packet.time;
         }

@@ -1,12 +1,14 @@
 //! Finds the TCP segment or the DNS message in a packet, also inside tunnels and fragments, and counts the packets that
 //! cannot be read although they may be Kafka's.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use etherparse::{IpNumber, TcpSlice};
+use kraft_net::exported::ExportedPdu;
 use kraft_net::ports::{Ports, resembles_default_port};
 use kraft_net::{IpHeader, MAX_SIZE, QuotedSegment, SenderRole, TcpHeader, is_kafka_connection, may_start_request};
 use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::row;
 use pcap_file::DataLink;
 
 use super::fragments::{Datagram, FragmentTable};
@@ -31,8 +33,25 @@ pub(crate) enum Transport {
     Dns([IpAddr; 2]),
     /// An ICMP error about this segment.
     Icmp(QuotedSegment),
+    /// A payload of TCP or TLS that Wireshark has exported.
+    Exported(ExportedHeader),
+    /// A row of a file of records.
+    Row,
     /// Any other protocol, a fragment that completes no datagram, or a packet that cannot be read.
     Other,
+}
+
+/// What the tags of an exported PDU say about its payload.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ExportedHeader {
+    /// The sender and the receiver.
+    pub(crate) endpoints: [SocketAddr; 2],
+    /// `None` if the payload was decrypted.
+    pub(crate) sequence: Option<u32>,
+    /// The length on the wire, in bytes.
+    pub(crate) length: u32,
+    /// Whether Wireshark has read it as Kafka.
+    pub(crate) is_kafka: bool,
 }
 
 /// The innermost payload of a packet.
@@ -80,7 +99,16 @@ impl PacketParser {
     pub(crate) fn parse<'a>(&'a mut self, packet: &Packet<'a>, frame: u32, ports: &Ports) -> PacketPayload<'a> {
         let mut bytes = packet.captured;
         let mut truncated_bytes = (packet.length as usize).saturating_sub(bytes.len());
-        let mut innermost = Layer::Link(packet.link, bytes).innermost(truncated_bytes);
+        let mut layer = Layer::Link(packet.link, bytes);
+        if packet.link == DataLink::WIRESHARK_UPPER_PDU
+            && let Some(pdu) = ExportedPdu::parse(bytes)
+        {
+            if let Some(payload) = exported_payload(&pdu, truncated_bytes) {
+                return payload;
+            }
+            layer = exported_packet(&pdu).unwrap_or(layer);
+        }
+        let mut innermost = layer.innermost(truncated_bytes);
         if let Innermost::Fragment(fragment) = innermost {
             let datagram = self.reassemble(&fragment, frame);
             self.count_incomplete_datagrams(ports);
@@ -175,6 +203,34 @@ impl PacketParser {
                 false
             }
         }
+    }
+}
+
+/// Returns `None` unless the PDU is a row, or was exported above the transport layer.
+fn exported_payload<'a>(pdu: &ExportedPdu<'a>, truncated_bytes: usize) -> Option<PacketPayload<'a>> {
+    let (dissector, captured) = (pdu.dissector(), pdu.payload);
+    let transport = if dissector == row::DISSECTOR.as_bytes() {
+        Transport::Row
+    } else if pdu.is_of_other_transport() {
+        Transport::Other
+    } else {
+        let length = u32::try_from(captured.len() + truncated_bytes).ok();
+        Transport::Exported(ExportedHeader {
+            endpoints: pdu.endpoints()?,
+            sequence: pdu.sequence(),
+            length: length.filter(|length| *length <= MAX_SIZE)?,
+            is_kafka: matches!(dissector, b"kraft" | b"kraft_tls" | b"kafka"),
+        })
+    };
+    Some(PacketPayload { transport, captured })
+}
+
+/// Returns `None` unless the PDU is a whole packet of IP or Ethernet.
+fn exported_packet<'a>(pdu: &ExportedPdu<'a>) -> Option<Layer<'a>> {
+    match pdu.dissector() {
+        b"ip" | b"ipv6" => Some(Layer::Link(DataLink::RAW, pdu.payload)),
+        b"eth_withoutfcs" | b"eth_withfcs" | b"eth_maybefcs" => Some(Layer::Link(DataLink::ETHERNET, pdu.payload)),
+        _ => None,
     }
 }
 

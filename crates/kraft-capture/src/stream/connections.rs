@@ -9,11 +9,12 @@ use kraft_net::{BySide, OwnedChunk, Route, Side, StreamChunk, TcpHeader, is_requ
 use kraft_protocol::util::{ConnectionId, FrameRef, TimeDelta, Timestamp, limits};
 
 use super::dissector::StreamDissector;
-use super::observer::FlowId;
-use super::observer::FrameContent;
+use super::exported::ExportedConnections;
+use super::observer::{FlowId, FrameContent};
 use super::sink::{DynSink, PduSink};
 use super::splitter::DissectAs;
 use crate::file::points::PointSet;
+use crate::network::link::ExportedHeader;
 
 /// A connection is idle after this time without a segment. Working clients send something every few seconds.
 const IDLE_TIMEOUT: TimeDelta = TimeDelta::from_secs(60);
@@ -75,6 +76,7 @@ pub(crate) struct StreamTable {
     /// The limits of the eviction classes are only checked again when there are more connections than this. The check
     /// is expensive, because it needs a diagnosis to find the connections with evidence.
     count_to_check: usize,
+    pub(crate) exported: ExportedConnections,
 }
 
 impl StreamTable {
@@ -114,6 +116,30 @@ impl StreamTable {
         stream.on_segment(header, payload_of(header, captured, frame), &position, sink);
     }
 
+    /// Passes the payload of an exported PDU to the analysis, if it is Kafka.
+    pub(crate) fn on_exported(
+        &mut self,
+        header: &ExportedHeader,
+        captured: &[u8],
+        frame: FrameRef,
+        point: PointSet,
+        sink: &mut DynSink,
+    ) {
+        let Some(mut payload) = self.exported.find(header, captured, frame, sink) else {
+            return;
+        };
+        let stream = self.streams.entry(payload.connection.index);
+        let stream = stream.or_insert_with(|| StreamPayload {
+            dissector: payload.new_dissector.take().map(Box::new),
+            ..StreamPayload::new(frame)
+        });
+        stream.points.add(point);
+        stream.last_frame = frame;
+        if let Some(dissector) = &mut stream.dissector {
+            payload.dissect(dissector, sink);
+        }
+    }
+
     /// Dissects all segments that still wait behind holes, starting with the connection that was idle longest.
     pub(crate) fn flush(&mut self, sink: &mut DynSink) {
         for (_, dissector) in self.buffering_dissectors().into_iter().rev() {
@@ -133,6 +159,7 @@ impl StreamTable {
             self.evict_streams(now, sink);
             self.count_to_check = self.streams.len() + self.streams.len() / 16;
         }
+        self.exported.evict(|index| self.streams.contains_key(&index));
         sink.analysis.evict_streams(|index| self.streams.contains_key(&index));
 
         if !sink.observer.needs_history() {

@@ -71,6 +71,26 @@ impl StreamDissector {
         });
     }
 
+    /// Dissects the payload of an exported PDU. Returns the number of bytes before the incomplete message at its end.
+    pub(crate) fn add_exported(
+        &mut self,
+        chunk: StreamChunk,
+        sender: Side,
+        is_decrypted: bool,
+        sink: &mut DynSink,
+    ) -> u32 {
+        let Some(connection) = self.connection() else {
+            return chunk.length;
+        };
+        sink.analysis.on_segment(connection, &chunk.to_segment());
+        if is_decrypted {
+            sink.analysis.on_decrypted(connection, sender, chunk.length);
+        }
+        let (_, mut splitter) = self.direction(sender, sink);
+        let partial = splitter.split_kafka(connection, chunk);
+        partial.map_or(chunk.length, |partial| partial.offset)
+    }
+
     /// Processes an ACK from `receiver`. Segments no longer wait for a hole that it acknowledges.
     pub(crate) fn on_ack(&mut self, ack: u32, receiver: Side, sink: &mut DynSink) {
         let (buffers, mut splitter) = self.direction(receiver.other(), sink);

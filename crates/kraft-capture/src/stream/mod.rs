@@ -2,6 +2,7 @@
 
 mod connections;
 mod dissector;
+mod exported;
 pub(crate) mod name_lookahead;
 pub(crate) mod observer;
 pub(crate) mod pipeline;

@@ -60,6 +60,9 @@ impl<'a, O: PduObserver> Pipeline<'a, O> {
         if self.processor.is_full() {
             self.captures.abort("there are more frames than can be numbered");
         }
+        if self.processor.has_row() {
+            return self.end();
+        }
         let previous = self.processor.last_frame();
         let secrets = &mut self.processor.sink.secrets;
         secrets.poll();
@@ -150,6 +153,17 @@ impl<'a, O: PduObserver> Pipeline<'a, O> {
         report
     }
 
+    /// Checks after the last packet that there is something to judge.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::InvalidInput`] for a file of records, and if no packet is in the selected time.
+    pub(crate) fn require_traffic(&self) -> io::Result<()> {
+        match not_read::describe_rows(self.processor.sink.analysis.state()) {
+            Some(entry) => Err(io::Error::new(io::ErrorKind::InvalidInput, entry.to_string())),
+            None => self.times.require_packets(),
+        }
+    }
+
     /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
     pub(crate) fn progress(&self) -> (u64, Option<u64>) {
         self.captures.progress()
@@ -168,6 +182,7 @@ impl<'a, O: PduObserver> Pipeline<'a, O> {
             entries.push(describe_gaps(first, gaps.len()));
         }
         add_skipped_packets(self.processor.parser.skipped, &mut entries);
+        entries.extend(describe_exported_tls(self.processor.exported_tls()));
         entries
     }
 
@@ -250,6 +265,15 @@ fn describe_gaps(first: &RingGap, count: usize) -> NotRead {
         remedy: "If a file of the ring buffer is missing, add it. Read unrelated captures one at a time".into(),
         count: count as u64,
     }
+}
+
+fn describe_exported_tls(count: u64) -> Option<NotRead> {
+    (count > 0).then(|| NotRead {
+        reason: NotReadReason::Encrypted,
+        text: format!("{count} of the exported PDUs are still encrypted").into(),
+        remedy: "Give Wireshark the keys, and export the PDUs at OSI layer 7".into(),
+        count,
+    })
 }
 
 fn add_skipped_packets(skipped: SkippedPackets, entries: &mut Vec<NotRead>) {

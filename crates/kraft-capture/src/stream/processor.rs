@@ -1,7 +1,8 @@
 //! Numbers the frames of a capture, dispatches them by protocol, and evicts old state at intervals.
 
 use kraft_analysis::{Analysis, AnalysisOptions};
-use kraft_protocol::bytes::Tape;
+use kraft_protocol::bytes::{ByteReader, Tape};
+use kraft_protocol::decode::row::RowOrigin;
 use kraft_protocol::util::{FrameRef, Timestamp};
 
 use super::connections::StreamTable;
@@ -112,6 +113,16 @@ impl<O: PduObserver> FrameProcessor<O> {
         self.next_frame = self.next_frame.saturating_add(frames);
     }
 
+    /// Whether a frame was a row of a file of records.
+    pub(crate) fn has_row(&self) -> bool {
+        self.sink.analysis.state().capture.coverage.source_of_rows.is_some()
+    }
+
+    /// The number of exported PDUs with TLS records on a port of Kafka.
+    pub(crate) const fn exported_tls(&self) -> u64 {
+        self.streams.exported.encrypted_pdus
+    }
+
     /// The frame that was processed last.
     pub(crate) fn last_frame(&self) -> Option<FrameRef> {
         Some(self.frames?.last)
@@ -203,6 +214,11 @@ fn dispatch(payload: PacketPayload, frame: FrameRef, point: PointSet, streams: &
             if let Some(syn) = sink.analysis.state().connections.streams.undelivered_syn(&quoted) {
                 streams.on_segment(&syn, &[], frame, point, sink);
             }
+        }
+        Transport::Exported(header) => streams.on_exported(&header, payload.captured, frame, point, sink),
+        Transport::Row => {
+            let origin = RowOrigin::read(&mut ByteReader::from_slice(payload.captured));
+            sink.analysis.on_row(origin.ok().and_then(|origin| origin.source));
         }
         Transport::Other => {}
     }

@@ -146,7 +146,8 @@ impl PduSplitter<'_, '_> {
             .starts_kafka(&self.route(), &chunk.to_segment(), &mut self.sink.tape)
     }
 
-    fn split_kafka(&mut self, connection: ConnectionId, chunk: StreamChunk) -> Option<PartialPdu> {
+    /// Like [`split`](PduSplitter::split), for a chunk that is known to be Kafka.
+    pub(super) fn split_kafka(&mut self, connection: ConnectionId, chunk: StreamChunk) -> Option<PartialPdu> {
         let Some(stray_bytes) = self
             .sink
             .analysis

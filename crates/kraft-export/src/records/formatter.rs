@@ -1,7 +1,7 @@
 //! Turns batches into output: on the reading thread, or in the jobs of a pool.
 
 use std::io;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use super::datum::{DatumExport, Undecoded};
 use super::line::LineWriter;
@@ -9,29 +9,55 @@ use super::list::ListCells;
 use super::list_layout::ListLayout;
 use super::queue::RecordQueue;
 use super::reserve::DecompressionReserve;
+use super::row::RowWriter;
 use super::search::RecordSearch;
 use super::transfer::Transfer;
 use super::unread::UnreadRecords;
 use crate::pool::{JobOutput, JobTurn, PIECE_BYTES, PoolWork};
 
 /// How records are written.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum RecordFormat {
     /// A line of JSON for each.
     #[default]
     Json,
     /// A line for people, in the order of time.
     List,
+    /// A capture with a frame for each. The text is the name of the capture that they come from.
+    Rows(Arc<str>),
+}
+
+/// What formats records in one of these ways.
+#[derive(Debug)]
+pub(super) enum RecordWriter {
+    Json(LineWriter),
+    List,
+    Rows(Box<RowWriter>),
+}
+
+impl Default for RecordWriter {
+    fn default() -> RecordWriter {
+        RecordWriter::new(&RecordFormat::Json)
+    }
+}
+
+impl RecordWriter {
+    pub(super) fn new(format: &RecordFormat) -> RecordWriter {
+        match format {
+            RecordFormat::Json => RecordWriter::Json(LineWriter::default()),
+            RecordFormat::List => RecordWriter::List,
+            RecordFormat::Rows(source) => RecordWriter::Rows(Box::new(RowWriter::new(Arc::clone(source)))),
+        }
+    }
 }
 
 /// Reads, selects, decodes and formats the records in its queue.
 #[derive(Debug, Default)]
 pub(super) struct RecordFormatter {
-    pub(super) format: RecordFormat,
+    pub(super) writer: RecordWriter,
     pub(super) queue: RecordQueue,
     pub(super) decoder: DatumExport,
     pub(super) unread: UnreadRecords,
-    pub(super) lines: LineWriter,
     /// The cells of a list that have no layout yet.
     pub(super) cells: ListCells,
     /// The number of records that were formatted since this was last taken.
@@ -50,9 +76,10 @@ impl RecordFormatter {
         };
         let decoder = &mut self.decoder;
         if search.selects(record, decoder, &mut transfer.discard_budget) {
-            match self.format {
-                RecordFormat::Json => self.lines.write(record, transfer, decoder, out)?,
-                RecordFormat::List => self.cells.add(record, transfer, decoder).map_err(io::Error::other)?,
+            match &mut self.writer {
+                RecordWriter::Json(lines) => lines.write(record, transfer, decoder, out)?,
+                RecordWriter::List => self.cells.add(record, transfer, decoder).map_err(io::Error::other)?,
+                RecordWriter::Rows(rows) => rows.write(record, out)?,
             }
             self.count += u64::from(transfer.is_selected);
         }
@@ -131,9 +158,9 @@ pub(super) struct FormatWork {
 
 impl FormatWork {
     /// Prepares jobs that have the same results as `formatter`.
-    pub(super) fn like(formatter: &RecordFormatter, search: &RecordSearch) -> FormatWork {
+    pub(super) fn like(formatter: &RecordFormatter, format: &RecordFormat, search: &RecordSearch) -> FormatWork {
         FormatWork {
-            format: formatter.format,
+            format: format.clone(),
             search: search.clone(),
             reserve: formatter.queue.reserve.shared(None).into(),
             decoders: vec![formatter.decoder.fork()].into(),
@@ -158,11 +185,10 @@ impl PoolWork for FormatWork {
     fn run(&self, transfers: Vec<Transfer>, turn: JobTurn, output: &mut JobOutput<FormatResults>) -> io::Result<()> {
         let reserve = self.reserve.lock().expect(NOT_POISONED).shared(Some(turn));
         let mut formatter = RecordFormatter {
-            format: self.format,
+            writer: RecordWriter::new(&self.format),
             queue: RecordQueue::new(transfers, reserve),
             decoder: self.take_decoder(),
             unread: UnreadRecords::default(),
-            lines: LineWriter::default(),
             cells: ListCells::default(),
             count: 0,
         };

@@ -9,7 +9,7 @@ use kraft_state::RecordOutcome;
 use serde::ser::{Serialize, SerializeMap, SerializeSeq, SerializeStruct, Serializer};
 
 use super::datum::{DatumExport, DiscardBudget, RecordContent, may_have_schema};
-use super::record::{Record, RecordDirection, RecordHeader, RecordStatus, TimestampType};
+use super::record::{Record, RecordHeader, RecordStatus, TimestampType};
 use super::transfer::Transfer;
 use crate::json::{Address, Base64, JsonWriter, copy_document};
 
@@ -183,11 +183,7 @@ fn add_origin<S: SerializeStruct>(record: &Record, object: &mut S) -> Result<(),
         object.serialize_field("file", &place.path.to_string_lossy())?;
         object.serialize_field("position", &place.position)?;
     } else {
-        let direction = match record.direction {
-            RecordDirection::Produce => "produce",
-            RecordDirection::Fetch => "fetch",
-        };
-        object.serialize_field("direction", direction)?;
+        object.serialize_field("direction", record.direction.name())?;
         object.serialize_field("frame", &record.frame)?;
         object.serialize_field("time", &record.time)?;
         object.serialize_field("client_id", &record.client_id)?;

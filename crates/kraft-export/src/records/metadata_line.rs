@@ -87,7 +87,8 @@ impl LogLine<'_> {
         out.write_all(line.as_bytes())
     }
 
-    fn write_content(&self, line: &mut String) {
+    /// Writes `TopicRecord: orders, id …`.
+    pub(super) fn write_content(&self, line: &mut String) {
         let Some(message) = self.content.message else {
             line.push_str("Record of an unknown type");
             return;

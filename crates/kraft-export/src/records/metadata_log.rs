@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use kraft_protocol::bytes::{Tape, WorkBudget};
-use kraft_protocol::decode::records::{BatchHeader, RecordCursor};
+use kraft_protocol::decode::records::{BatchHeader, RecordCursor, RecordFields};
 use kraft_protocol::decode::{DecodedLogRecord, decode_log_record, log_record_type, visit_log_records};
 use kraft_protocol::object_tree::Value;
 use kraft_protocol::schema::messages::TOPIC_RECORD;
@@ -24,6 +24,8 @@ pub(super) struct LogLine<'a> {
     /// The record without its type and its fields.
     pub(super) record: &'a Record,
     pub(super) content: DecodedLogRecord<'a>,
+    /// The bytes of `content`, with its secrets.
+    pub(super) raw: RecordFields<'a>,
     pub(super) is_control: bool,
     /// The names of topic ids.
     pub(super) names: &'a NameTable,
@@ -188,6 +190,7 @@ impl MetadataLogExport {
             let result = visit(LogLine {
                 record,
                 content,
+                raw: raw.fields,
                 is_control: open.is_control,
                 names: if is_stored {
                     &self.stored_names

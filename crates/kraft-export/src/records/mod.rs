@@ -10,7 +10,7 @@
 //! formatter.rs takes the last three steps, on any thread. filter.rs selects messages, and search.rs records. datum.rs and
 //! plain.rs decode keys and values, transactions.rs finds the outcome of transactions, and unread.rs counts what cannot be
 //! exported. For `--list`, time_order.rs comes before the queue, list.rs writes the cells, and list_layout.rs the lines, with the
-//! delays of first_sends.rs.
+//! delays of first_sends.rs. For `-w`, row.rs writes a frame in place of a line.
 //!
 //! stored.rs brings in the batches of Kafka's files. Those of the metadata log take another way: metadata_log.rs passes each on
 //! once, metadata_transactions.rs holds it until its transaction ends, and metadata_line.rs writes the lines.
@@ -35,6 +35,7 @@ pub(crate) mod plain;
 mod queue;
 pub(crate) mod record;
 mod reserve;
+mod row;
 mod search;
 pub(crate) mod stored;
 mod time_order;

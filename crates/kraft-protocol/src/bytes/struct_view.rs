@@ -412,6 +412,15 @@ impl<'a> StructView<'a> {
 }
 
 impl<'a> FoundValue<'a> {
+    /// A string that is not in the PDU.
+    pub const fn of_text(text: &'a [u8]) -> FoundValue<'a> {
+        FoundValue {
+            at: 0,
+            bytes: text,
+            value: FieldValue::Text { prefix: 0 },
+        }
+    }
+
     /// The bytes that the value covers.
     pub fn range(&self) -> ByteRange {
         ByteRange {

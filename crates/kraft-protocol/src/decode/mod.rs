@@ -16,6 +16,7 @@ mod part;
 mod pdu;
 mod plan;
 pub mod records;
+pub mod row;
 pub mod sasl;
 pub mod schema_registry;
 mod secrets;
@@ -33,6 +34,6 @@ pub use message::{
 };
 pub use part::{
     coordinator_topic_of, decode_consumer_part, decode_lone_batches, decode_lone_record, decode_metadata_value,
-    decode_part_length,
+    decode_part_length, decode_row,
 };
 pub use pdu::{DecodedBody, decode_header_and_body, decode_size_prefix};

@@ -9,6 +9,7 @@ use super::records::{
     recognize_topic, record_size,
 };
 use crate::bytes::{ByteReader, Fault, FieldId, FieldValue, Tape, TapeEvent};
+use crate::decode::row::{RowError, RowOrigin};
 use crate::schema::messages::VERSIONED;
 use crate::schema::{CoordinatorTopic, MessageSpec, header};
 
@@ -57,6 +58,27 @@ pub fn decode_lone_record(reader: ByteReader, tape: &mut Tape) {
     let is_metadata_log = may_be_secret || METADATA.matches_record(bytes);
     BatchDecoder::new(reader, tape, RecordsWanted::All, is_metadata_log, decode_with_context).decode_lone_record();
     hide_secrets(reader, false, tape);
+}
+
+/// Decodes a row: its record onto `tape`, and its origin as the result. It `is_cut` if the frame lacks its end.
+///
+/// # Errors
+/// If the origin cannot be read.
+pub fn decode_row<'a>(bytes: &'a [u8], is_cut: bool, tape: &mut Tape) -> Result<RowOrigin<'a>, RowError> {
+    tape.begin_message(bytes.len());
+    tape.make_room_for_all_records();
+    let mut reader = ByteReader::from_slice(bytes);
+    let origin = RowOrigin::read(&mut reader)?;
+    let mut decoder = BatchDecoder::new(
+        reader,
+        tape,
+        RecordsWanted::All,
+        origin.is_metadata,
+        decode_with_context,
+    );
+    decoder.coordinator_topic = origin.topic.and_then(CoordinatorTopic::from_name);
+    decoder.decode_row(&origin, is_cut);
+    Ok(origin)
 }
 
 /// Decodes all of `reader` as the value of a record in the metadata log.

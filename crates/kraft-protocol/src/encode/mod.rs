@@ -24,6 +24,7 @@ mod nested;
 mod object;
 mod record_content;
 mod records;
+pub mod row;
 mod sample;
 mod stream;
 mod varint;

@@ -38,8 +38,9 @@ pub const LENGTH_FIELDS: [FilterId; 4] = [
     RECORD_HEADER_KEY_LENGTH,
     RECORD_HEADER_VALUE_LENGTH,
 ];
-/// The fields that mark a frame as evidence for an entry of the report, and therefore need the whole capture.
-pub const MARK_FIELDS: [&str; 5] = [
+/// The fields that tie a frame to an entry or an event of the report, and therefore need the whole capture.
+pub const MARK_FIELDS: [&str; 6] = [
+    EVENT.name(),
     PROBLEM.name(),
     WARNING.name(),
     DIAGNOSIS.name(),
@@ -47,7 +48,8 @@ pub const MARK_FIELDS: [&str; 5] = [
     "kraft.expert.warning",
 ];
 /// The fields that interpret the bytes of a record's key, value or header.
-pub const PAYLOAD_FIELDS: [FilterId; 7] = [
+pub const PAYLOAD_FIELDS: [FilterId; 8] = [
+    RECORD_HEADER_PAIR,
     RECORD_KEY_TEXT,
     RECORD_VALUE_TEXT,
     RECORD_HEADER_VALUE_TEXT,
@@ -55,6 +57,18 @@ pub const PAYLOAD_FIELDS: [FilterId; 7] = [
     RECORD_VALUE_SCHEMA_ID,
     RECORD_KEY_SCHEMA_UUID,
     RECORD_VALUE_SCHEMA_UUID,
+];
+/// The fields that only a [row](crate::decode::row) has.
+pub const ROW_FIELDS: [FilterId; 9] = [
+    RECORD_DIRECTION,
+    RECORD_STATUS,
+    RECORD_OUTCOME,
+    RECORD_RESENT,
+    RECORD_TRANSACTION,
+    RECORD_SOURCE,
+    RECORD_FRAME,
+    RECORD_BATCH_POSITION,
+    RECORD_CUT,
 ];
 /// The fields of keys and values that were decoded with a schema.
 pub const DATUM_FIELDS: [FilterId; 6] = [

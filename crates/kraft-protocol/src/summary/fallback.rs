@@ -32,7 +32,7 @@ fn write_first_array(message: &'static MessageSpec, view: &StructView, names: &N
     let original_length = out.len();
     out.push_str(", ");
     let element_start = out.len();
-    write_first_element(message, element, view, ord, names, out);
+    write_element(message, element, view, ord, 0, names, out);
     if out.len() == element_start {
         out.truncate(original_length);
         return;
@@ -40,28 +40,33 @@ fn write_first_array(message: &'static MessageSpec, view: &StructView, names: &N
 
     // Only the short title of a struct makes a good noun.
     const MAX_NOUN_WORDS: usize = 2;
-    if matches!(element.kind, FieldType::Struct(_)) && element.title.split(' ').count() <= MAX_NOUN_WORDS {
-        phrases::write_and_more_titles(count.into(), element.title, array.title, out);
+    let has_noun = matches!(element.kind, FieldType::Struct(_)) && element.title.split(' ').count() <= MAX_NOUN_WORDS;
+    let nouns = if has_noun {
+        [element.title, array.title]
     } else {
-        phrases::write_and_more(count.into(), "", "", out);
-    }
+        [""; 2]
+    };
+    phrases::write_and_others(count.into(), nouns, out, |out| {
+        write_element(message, element, view, ord, 1, names, out);
+    });
 }
 
-fn write_first_element(
+fn write_element(
     message: &'static MessageSpec,
     element: &FieldSpec,
     view: &StructView,
     array_ord: u16,
+    index: usize,
     names: &NameTable,
     out: &mut String,
 ) {
     if matches!(element.kind, FieldType::Struct(_)) {
-        if let Some(first) = view.structs(array_ord).next() {
-            write_struct_summary(message.field_id(array_ord + 1), &first, None, names, out);
+        if let Some(found) = view.structs(array_ord).nth(index) {
+            write_struct_summary(message.field_id(array_ord + 1), &found, None, names, out);
         }
     } else if element.style == FieldStyle::Plain
-        && let Some(first) = view.values(array_ord).next()
+        && let Some(found) = view.values(array_ord).nth(index)
     {
-        write_value(element, &first, names, out);
+        write_value(element, &found, names, out);
     }
 }

@@ -54,7 +54,14 @@ pub(crate) fn fetch_request(request: OffsetFetchRequest, context: &SummaryContex
     out.push_str(", ");
     phrases::write_topic(&name, context.names, out);
     write_partitions_of(&first.untyped(), out);
-    phrases::write_and_more(phrases::array_length(group.topics()), "topic", "topics", out);
+    phrases::write_and_others(phrases::array_length(group.topics()), phrases::TOPICS, out, |out| {
+        if let Some(second) = group.topics().nth(1)
+            && let Some(name) = topic_name([second.name_field(), second.topic_id_field()])
+        {
+            phrases::write_topic(&name, context.names, out);
+            write_partitions_of(&second.untyped(), out);
+        }
+    });
 }
 
 /// Summarizes an OffsetFetch response: `, group billing, orders-3 at 17 and 2 more partitions`, or the first error.

@@ -124,5 +124,9 @@ pub(crate) fn write_topics<'a, T: View<'a>>(
         return;
     };
     phrases::write_topic(&name, names, out);
-    phrases::write_and_more(count, "topic", "topics", out);
+    phrases::write_and_others(count, phrases::TOPICS, out, |out| {
+        if let Some(second) = topics.next().and_then(|topic| topic_name(name_and_id(topic))) {
+            phrases::write_topic(&second, names, out);
+        }
+    });
 }

@@ -105,8 +105,7 @@ pub(crate) fn write_subscribed_topics(topics: Array<&[u8]>, out: &mut String) {
         write_short(topic.text().unwrap_or_default(), out);
         separator = ", ";
     }
-    let with_last_shown = (array_length(topics) + 1).saturating_sub(MAX_TOPICS);
-    write_and_more(with_last_shown, "topic", "topics", out);
+    write_other_names(topics, MAX_TOPICS, out);
 }
 
 /// Writes the offset after a partition: ` at 17`. Writes nothing if it is missing.
@@ -166,11 +165,39 @@ pub(crate) fn write_and_more(total: u64, singular: &str, plural: &str, out: &mut
     }
 }
 
-/// Like [`write_and_more`], but the nouns are field titles, which are converted to lower case.
-pub(crate) fn write_and_more_titles(total: u64, singular: &str, plural: &str, out: &mut String) {
+/// Like [`write_and_more`], but names the only other one if that is no longer: ` and payments`. `write_other` may write nothing.
+pub(crate) fn write_and_others(
+    total: u64,
+    [singular, plural]: [&str; 2],
+    out: &mut String,
+    write_other: impl FnOnce(&mut String),
+) {
     let start = out.len();
+    if total == 2 {
+        out.push_str(" and ");
+        let name_start = out.len();
+        write_other(out);
+        if (1..="1 more ".len() + singular.len()).contains(&(out.len() - name_start)) {
+            return;
+        }
+        out.truncate(start);
+    }
     write_and_more(total, singular, plural, out);
+    // The nouns may be titles of fields.
     out[start..].make_ascii_lowercase();
+}
+
+/// The nouns for [`write_and_others`].
+pub(crate) const TOPICS: [&str; 2] = ["topic", "topics"];
+
+/// Writes the names after the first `shown` ones of an array of topics.
+pub(crate) fn write_other_names(topics: Array<&[u8]>, shown: u64, out: &mut String) {
+    let with_last_shown = (array_length(topics.clone()) + 1).saturating_sub(shown);
+    write_and_others(with_last_shown, TOPICS, out, |out| {
+        if let Some(name) = topics.fields().nth(shown as usize).and_then(|found| found.text()) {
+            write_short(name, out);
+        }
+    });
 }
 
 /// Writes up to ten numbers: `1, 2, 3`. Three dots stand for the rest.

@@ -233,9 +233,13 @@ fn write_record(record: Record, names: &NameTable, decode: PayloadDecoder, out: 
     let _ = match (record.offset(), record.offset_delta()) {
         (Some(offset), _) => write!(out, ": offset {offset}"),
         (None, Some(delta)) => write!(out, ": offset delta {delta}"),
-        (None, None) => return,
+        (None, None) => Ok(()),
     };
+    write_record_content(record, names, decode, out);
+}
 
+/// Writes `, key "k1", 2 bytes: v1`, or the decoded content of a record that Kafka has written.
+pub fn write_record_content(record: Record, names: &NameTable, decode: PayloadDecoder, out: &mut String) {
     if let Some(metadata) = record.find_nested::<MetadataRecord>() {
         out.push_str(", ");
         write_metadata_record(metadata, names, out);

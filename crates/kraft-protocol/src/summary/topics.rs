@@ -18,7 +18,11 @@ pub(crate) fn create_request(request: CreateTopicsRequest, out: &mut String) {
     };
     out.push_str(", ");
     creation(first.into(), out);
-    phrases::write_and_more(phrases::array_length(request.topics()), "topic", "topics", out);
+    phrases::write_and_others(phrases::array_length(request.topics()), phrases::TOPICS, out, |out| {
+        if let Some(second) = request.topics().nth(1) {
+            creation(second.into(), out);
+        }
+    });
     phrases::write_flag(request.validate_only(), "validate only", out);
 }
 
@@ -59,7 +63,7 @@ pub(crate) fn delete_request(request: DeleteTopicsRequest, context: &SummaryCont
     if let Some(first) = request.topic_names().fields().next().and_then(|found| found.text()) {
         out.push_str(", ");
         phrases::write_short(first, out);
-        phrases::write_and_more(phrases::array_length(request.topic_names()), "topic", "topics", out);
+        phrases::write_other_names(request.topic_names(), 1, out);
     }
 }
 

@@ -1,6 +1,7 @@
-//! The report as seen from the packets: which frames are evidence for which entry.
+//! The report as seen from the packets: which frames are evidence for which entry, and which have an event.
 
 use std::collections::BTreeMap;
+use std::fmt::Write;
 use std::sync::Arc;
 
 use foldhash::HashSet;
@@ -11,11 +12,12 @@ use kraft_protocol::util::{FindingId, RedactableText};
 
 use super::assemble::entry_lists;
 use super::entries::EntryRoom;
+use super::taps::{EVENTS_TAP, Tap};
 use crate::collect::evidence::{EvidenceLog, reason_of_occurrence};
 use crate::data::entry::Entry;
 use crate::data::rule_name::RuleName;
-use crate::words::texts::build_text;
-use crate::words::texts::sanitize;
+use crate::select::selection::TappedPdu;
+use crate::words::texts::{build_text, sanitize};
 
 /// The expert items that repeat a problem and a warning of the report on its evidence.
 pub static MARK_EXPERT_INFOS: [ExpertInfo; 2] = [
@@ -95,18 +97,59 @@ pub struct MarkedFrame {
     pub is_cited: bool,
 }
 
-/// The evidence for the problems and warnings of the unfiltered report. It needs an analysis that has evicted no PDUs.
+/// An event of the timeline, in the frame of its first occurrence.
+#[derive(Debug)]
+pub struct EventMark {
+    frame: u32,
+    /// The sanitized description with the number of occurrences, and without the reason and the remedy.
+    pub summary: String,
+}
+
+/// Collects the events of all PDUs, for the [`Marks`].
+pub struct EventMarker(Tap);
+
+impl Default for EventMarker {
+    fn default() -> EventMarker {
+        EventMarker(Tap::of_all(EVENTS_TAP))
+    }
+}
+
+impl EventMarker {
+    /// Adds the next PDU.
+    pub fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        self.0.add_pdu(pdu, analysis);
+    }
+
+    fn marks(&mut self, analysis: &Analysis) -> Vec<EventMark> {
+        let mut marks = Vec::from_iter(self.0.events(analysis).events.into_iter().map(|event| {
+            let mut summary = sanitize(&event.text[..event.summary_length.unwrap_or(event.text.len())]);
+            if event.count > 1 {
+                let _ = write!(summary, " ({} times, until frame {})", event.count, event.last_frame);
+            }
+            EventMark {
+                frame: event.frame,
+                summary,
+            }
+        }));
+        marks.sort_by_key(|mark| mark.frame);
+        marks
+    }
+}
+
+/// The events, and the evidence for the problems and warnings, of the unfiltered report. It needs an analysis that has evicted no PDUs.
 #[derive(Debug, Default)]
 pub struct Marks {
     /// The problems and then the warnings, which are the first entries of a report.
     marks: Vec<Mark>,
     /// In ascending order of frame and entry.
     evidence: Vec<MarkedFrame>,
+    /// In ascending order of frame.
+    events: Vec<EventMark>,
 }
 
 impl Marks {
     /// Judges the capture as if it ended now.
-    pub fn new(analysis: &Analysis, log: &mut EvidenceLog) -> Marks {
+    pub fn new(analysis: &Analysis, log: &mut EvidenceLog, events: &mut EventMarker) -> Marks {
         let judged = analysis.judge();
         let diagnosis = Diagnosis::new(&judged, analysis.state());
         let [problems, warnings, ..] = entry_lists(&diagnosis, analysis.state(), Some(log), &mut EntryRoom::new());
@@ -131,12 +174,28 @@ impl Marks {
                 });
             }
         }
-        Marks { marks, evidence }
+        let events = events.marks(analysis);
+        Marks {
+            marks,
+            evidence,
+            events,
+        }
     }
 
-    /// Whether there are no problems and no warnings.
-    pub fn is_empty(&self) -> bool {
-        self.marks.is_empty()
+    /// Whether there is a problem or a warning.
+    pub const fn has_entries(&self) -> bool {
+        !self.marks.is_empty()
+    }
+
+    /// The events that begin in a frame, in the order of their times.
+    pub fn events_in(&self, frame: u32) -> &[EventMark] {
+        let later = &self.events[self.events.partition_point(|event| event.frame < frame)..];
+        &later[..later.partition_point(|event| event.frame == frame)]
+    }
+
+    /// Whether a frame has a mark or an event.
+    pub fn has_frame(&self, frame: u32) -> bool {
+        self.in_frame(frame).next().is_some() || !self.events_in(frame).is_empty()
     }
 
     /// The marks of a frame, in the order of the report.

@@ -1,6 +1,7 @@
 //! Makes a report from the diagnosis and the collected data, and changes a finished one. `taps.rs` is the way in.
 
 mod assemble;
+pub(crate) mod choices;
 pub(crate) mod entries;
 pub(crate) mod frame_locator;
 mod log_tables;

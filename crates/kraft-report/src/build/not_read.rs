@@ -5,7 +5,8 @@ use kraft_diagnosis::{Sentence, say};
 use kraft_net::tls::DecryptionFailure;
 use kraft_protocol::schema;
 use kraft_protocol::schema::ApiVersion;
-use kraft_protocol::util::{Name, NameTable, Overflow, limits};
+use kraft_protocol::util::text::write_text;
+use kraft_protocol::util::{Name, NameKind, NameTable, Overflow, RedactableText, TextSink, limits};
 use kraft_state::{
     ByteAccount, Frontend, Sightings, State, TlsHint, UnreadBytes, UnreadExample, UnreadReason, tls_servers,
 };
@@ -84,6 +85,21 @@ pub fn describe_analysis_off(effect: &str) -> NotRead {
         "See Edit > Preferences > Protocols > KRaft (-o kraft.analyze:TRUE), and Analyze > Enabled Protocols \
          (--enable-protocol kraft)",
     )
+}
+
+/// Says that a capture is a file of records, which gets no verdict. Returns `None` for other captures.
+pub fn describe_rows(state: &State) -> Option<NotRead> {
+    let source = state.capture.coverage.source_of_rows.as_ref()?;
+    let mut text =
+        RedactableText::from("The capture is a file of records: it has a frame for each record of ".to_owned());
+    text.write_name(NameKind::File, |out| write_text(source.as_bytes(), out));
+    text.text += ", and no traffic";
+    Some(NotRead {
+        reason: NotReadReason::Undecoded,
+        text,
+        remedy: "Only Wireshark and tshark show its records. For a verdict or an export, use the original".to_owned(),
+        count: 1,
+    })
 }
 
 /// The entry for a frame in which Wireshark has found something else than the plugin had read ahead.
@@ -273,7 +289,7 @@ impl NotReadList<'_> {
         let mut list = NotReadList {
             state,
             account: state.byte_account(),
-            entries: Vec::new(),
+            entries: Vec::from_iter(describe_rows(state)),
         };
         // A filter also explains the packets that seem to be dropped.
         list.add_filtered();

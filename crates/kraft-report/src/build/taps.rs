@@ -9,7 +9,7 @@ use kraft_state::OriginalsOnly;
 
 use super::assemble::TapData;
 use crate::Report;
-use crate::collect::events::{EntryDigest, EventLog};
+use crate::collect::events::{EntryDigest, EventList, EventLog};
 use crate::collect::evidence::EvidenceLog;
 use crate::collect::timeline::TimelineBuilder;
 use crate::data::event::EVENTS_TABLE;
@@ -72,6 +72,14 @@ impl Tap {
             tap.timeline = Some(TimelineBuilder::default());
         }
         tap
+    }
+
+    /// Like [`new`](Tap::new), for a host that has no display filter and passes each PDU once.
+    pub(crate) fn of_all(index: usize) -> Tap {
+        Tap {
+            selection: Selection::all(),
+            ..Tap::new(index)
+        }
     }
 
     /// The name in `-z kraft,NAME`. Only meaningful for a table and for [`EVENTS_TAP`].
@@ -152,13 +160,21 @@ impl Tap {
         Report::new(analysis, data, scope, evidence)
     }
 
+    /// The complete list of events.
+    pub(crate) fn events(&mut self, analysis: &Analysis) -> EventList {
+        self.count_suspects(analysis);
+        let log = self.events.get_or_insert_default();
+        log.events(analysis, &self.selection, &Scope::default(), &EntryDigest::default())
+    }
+
     /// Renders the tap for Wireshark's statistics window. Only meaningful for a table and for [`EVENTS_TAP`].
     pub fn sections(&mut self, analysis: &Analysis) -> Vec<TableSection> {
         self.count_suspects(analysis);
         let [table] = &mut self.tables[..] else {
-            let log = self.events.get_or_insert_default();
-            let events = log.events(analysis, &self.selection, &Scope::default(), &EntryDigest::default());
-            return vec![events.into_section(analysis.state().capture.coverage.start)];
+            return vec![
+                self.events(analysis)
+                    .into_section(analysis.state().capture.coverage.start),
+            ];
         };
         let judged = analysis.judge();
         let diagnosis = Diagnosis::new(&judged, analysis.state());
@@ -178,10 +194,7 @@ impl Default for UnfilteredTap {
     fn default() -> UnfilteredTap {
         UnfilteredTap {
             keeps_departed: false,
-            tap: Tap {
-                selection: Selection::all(),
-                ..Tap::new(JSON_TAP)
-            },
+            tap: Tap::of_all(JSON_TAP),
             evidence: EvidenceLog::default(),
         }
     }

@@ -137,7 +137,7 @@ pub(crate) fn add_client_host(host: Name, state: &State, filter: &mut String) {
 }
 
 /// The filter for the packets of a host, and for the messages that a load balancer passes on for it.
-fn of_client_host(host: Name, state: &State) -> Option<String> {
+pub(crate) fn of_client_host(host: Name, state: &State) -> Option<String> {
     let direct = of_host(host, &state.names)?;
     if !state.connections.proxied_hosts.contains(&host) {
         return Some(direct);
@@ -154,7 +154,7 @@ fn of_host(host: Name, names: &NameTable) -> Option<String> {
 }
 
 /// The filter for a name: `kraft.group == "billing"`. Returns `None` if the name cannot be [escaped](escape).
-fn of_name(field: &str, name: Name, names: &NameTable) -> Option<String> {
+pub(crate) fn of_name(field: &str, name: Name, names: &NameTable) -> Option<String> {
     Some(format!("{field} == \"{}\"", escape(name, names)?))
 }
 

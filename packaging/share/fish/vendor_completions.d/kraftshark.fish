@@ -121,6 +121,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l verify 
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l no-verify -d 'Check only the header and the checksum of each batch, which is faster'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l follow -d 'Print each problem when it begins and when it ends; Ctrl+C prints the report'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s w -l write -d 'Write a capture with a frame for each record, which Wireshark shows as rows; - for standard output' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l key -d 'Print only the records with this key; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l header -d 'Print only the records with this header; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s t -l topic -d 'Print only the records of this topic, given by name or by id; repeatable' -r

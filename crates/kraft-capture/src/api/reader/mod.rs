@@ -259,6 +259,18 @@ impl<'a> Reader<'a> {
         self
     }
 
+    /// Lets [`RecordReader::write_records`] write a capture for Wireshark, with a frame for each record. Each frame has the name
+    /// of the first file, so call this after adding the files.
+    pub fn rows(mut self) -> Self {
+        let first = self.sources.first().map(CaptureSource::name).unwrap_or_default();
+        let mut name = Path::new(&first).file_name().unwrap_or_default().display().to_string();
+        if self.sources.len() > 1 {
+            name += &format!(" and {} more", self.sources.len() - 1);
+        }
+        self.record_options.format = RecordFormat::Rows(name.into());
+        self
+    }
+
     /// Leaves out the packets before this time. Frames keep their numbers. For [records](Reader::records) and
     /// [messages](Reader::messages), earlier packets still supply names and requests. Reading fails if no packet is left.
     ///
@@ -456,7 +468,8 @@ impl<'a> Reader<'a> {
         let of_capture = pipeline.not_read();
         let sink = &mut pipeline.processor.sink;
         sink.observer.finish(sink.analysis.state())?;
-        pipeline.times.require_packets()?;
+        pipeline.require_traffic()?;
+        let sink = &mut pipeline.processor.sink;
         Ok(WrittenMessages {
             count: sink.observer.count,
             not_read: sink.observer.not_read(of_capture, sink.analysis.state())?,
@@ -477,7 +490,7 @@ impl<'a> Reader<'a> {
         };
         let mut pipeline = self.observe(BaselineBuilder::new(options))?;
         let _ = pipeline.run(|progress, _| on_progress(progress));
-        pipeline.times.require_packets()?;
+        pipeline.require_traffic()?;
 
         let sink = &pipeline.processor.sink;
         let baseline = sink.observer.finish(pipeline.not_read(), sink.analysis.state())?;

@@ -81,7 +81,11 @@ impl LoggedSecrets {
 /// The secrets of all key logs.
 #[derive(Default)]
 pub(super) struct KeyLog {
-    handshakes: Vec<LoggedSecrets>,
+    #[expect(
+        clippy::vec_box,
+        reason = "each pass over a capture has a key log, so its spare room must be small"
+    )]
+    handshakes: Vec<Box<LoggedSecrets>>,
     ids: HashMap<HandshakeId, SecretsId>,
     /// The handshakes that are logged by their session ids, in the order in which they were logged.
     pub(super) sessions: Vec<SecretsId>,
@@ -141,12 +145,12 @@ impl KeyLog {
         let new_id = SecretsId(self.handshakes.len() as u32);
         let id = *self.ids.entry(handshake_id).or_insert(new_id);
         if id == new_id {
-            self.handshakes.push(LoggedSecrets {
+            self.handshakes.push(Box::new(LoggedSecrets {
                 handshake_id,
                 master: None,
                 handshake: [None; 2],
                 traffic: [None; 2],
-            });
+            }));
             if let HandshakeId::SessionId(_) = handshake_id {
                 self.sessions.push(id);
             }

@@ -32,7 +32,6 @@ pub(crate) const COMPRESSED_RECORDS: FieldId = BATCHES.id_of("RecordBatch.Compre
 /// Bytes of a batch or record that are not decoded.
 pub(crate) const REST: FieldId = BATCHES.id_of("RecordBatch.Rest");
 
-/// A record in a batch.
 /// One record of a batch.
 pub const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
 pub(super) const RECORD_LENGTH: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Length");
@@ -52,13 +51,13 @@ pub const RECORD_KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Key");
 /// The value of a record in a batch.
 pub const RECORD_VALUE: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Value");
 pub(super) const RECORD_HEADERS: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers");
-pub(super) const RECORD_HEADER: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader");
+/// A header of a record.
+pub const RECORD_HEADER: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader");
 pub(super) const RECORD_HEADER_KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader.Key");
 /// The value of a record header.
 pub const RECORD_HEADER_VALUE: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader.Value");
 
 /// An entry of a message set (magic 0 or 1).
-/// One message in format 0 or 1.
 pub const SET_ENTRY: FieldId = MESSAGE_SETS.id_of("RecordSet");
 pub(super) const SET_OFFSET: FieldId = MESSAGE_SETS.id_of("RecordSet.Offset");
 pub(super) const SET_SIZE: FieldId = MESSAGE_SETS.id_of("RecordSet.MessageSize");

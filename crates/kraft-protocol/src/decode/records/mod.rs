@@ -25,6 +25,7 @@ mod metadata;
 mod offsets;
 mod recognize;
 mod record;
+mod row;
 mod tally;
 
 pub(crate) use self::batch::CHECKSUM_UNVERIFIED;
@@ -39,8 +40,8 @@ pub use self::decoder::BatchOrigin;
 pub use self::digest::{Decompression, RecordDigest, RecordDigester};
 pub(crate) use self::fields::{BASE_OFFSET, COMPRESSED_RECORDS, CONTROL_TYPE, METADATA_TYPE, REST, SET_RECORD_OFFSET};
 pub use self::fields::{
-    DELTAS, METADATA_RECORD, OFFSET_DELTA, RECORD, RECORD_BATCH, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE,
-    SET_ENTRY, SET_KEY, SET_VALUE,
+    DELTAS, METADATA_RECORD, OFFSET_DELTA, RECORD, RECORD_BATCH, RECORD_HEADER, RECORD_HEADER_VALUE, RECORD_KEY,
+    RECORD_VALUE, SET_ENTRY, SET_KEY, SET_VALUE,
 };
 pub(crate) use self::header::take_record;
 pub use self::header::{

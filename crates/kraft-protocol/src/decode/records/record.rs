@@ -157,13 +157,17 @@ impl BatchDecoder<'_, '_> {
             batch.base_offset.wrapping_add(offset_delta.into()),
         );
 
-        if let (Some(topic), false) = (self.coordinator_topic, batch.is_control()) {
-            self.decode_coordinator_record(topic)?;
-        } else {
-            let control_type = self.decode_key(batch.is_control())?;
-            self.decode_value(control_type)?;
-        }
+        self.decode_key_and_value(batch.is_control())?;
         self.decode_headers()
+    }
+
+    #[inline]
+    pub(super) fn decode_key_and_value(&mut self, is_control: bool) -> Result<(), StopReason> {
+        if let (Some(topic), false) = (self.coordinator_topic, is_control) {
+            return self.decode_coordinator_record(topic);
+        }
+        let control_type = self.decode_key(is_control)?;
+        self.decode_value(control_type)
     }
 
     /// Decodes the key. For a control record, returns its type.
@@ -237,7 +241,7 @@ impl BatchDecoder<'_, '_> {
         is_recognized
     }
 
-    fn decode_headers(&mut self) -> Result<(), StopReason> {
+    pub(super) fn decode_headers(&mut self) -> Result<(), StopReason> {
         let at = self.reader.pos();
         let declared = read_varint(&mut self.reader)?;
         let prefix = (self.reader.pos() - at) as u8;

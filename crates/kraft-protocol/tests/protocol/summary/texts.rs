@@ -624,8 +624,10 @@ mod topics {
             [", orders", ", TOPIC_ALREADY_EXISTS (36), orders"]
         );
         let old = DeleteTopicsRequest::default().with_topic_names(vec![topic("orders"), topic("bills")]);
+        assert_eq!(info(&schema::DELETE_TOPICS_REQUEST, 5, &old), ", orders and bills");
+        let long = DeleteTopicsRequest::default().with_topic_names(vec![topic("orders"), topic("orders-archive")]);
         assert_eq!(
-            info(&schema::DELETE_TOPICS_REQUEST, 5, &old),
+            info(&schema::DELETE_TOPICS_REQUEST, 5, &long),
             ", orders and 1 more topic"
         );
         let by_id = delete_topics_request::DeleteTopicState::default()
@@ -656,7 +658,7 @@ mod topics {
         let named = metadata_request::MetadataRequestTopic::default().with_name(Some(topic("orders")));
         assert_eq!(info_for(None), ", all topics");
         assert_eq!(info_for(Some(Vec::new())), ", no topics");
-        assert_eq!(info_for(Some(vec![named.clone(), named])), ", orders and 1 more topic");
+        assert_eq!(info_for(Some(vec![named.clone(), named])), ", orders and orders");
         let orders = MetadataResponseTopic::default().with_name(Some(topic("orders")));
         let broker = |id: i32| {
             let host = StrBytes::from_string(format!("kafka-{id}"));
@@ -978,7 +980,7 @@ mod generic {
         let request = DescribeGroupsRequest::default().with_groups(vec![group("orders"), group("bills")]);
         assert_eq!(
             info(&schema::DESCRIBE_GROUPS_REQUEST, 5, &request),
-            ", orders and 1 more"
+            ", orders and bills"
         );
         let partition =
             |index| offset_delete_request::OffsetDeleteRequestPartition::default().with_partition_index(index);

@@ -24,6 +24,8 @@ pub struct Coverage {
     pub stopped_at: Option<u32>,
     /// The frame in which Wireshark has found something else than the plugin had read ahead.
     pub mispredicted_frame: Option<u32>,
+    /// If the capture is a file of records: the name of the file that the first one comes from.
+    pub source_of_rows: Option<String>,
     /// The kind of program that reads the capture.
     pub frontend: Frontend,
     /// How that program reassembles messages.
