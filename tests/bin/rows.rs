@@ -37,11 +37,19 @@ fn the_file_is_private_overwrites_nothing_and_is_what_a_pipe_gets() {
 }
 
 #[test]
-fn a_failed_run_leaves_no_file() {
+fn a_wrong_name_leaves_a_file_only_if_there_are_records() {
     let folder = empty_folder("rows-failed");
     let path = folder.join("rows.pcapng").display().to_string();
     assert_eq!(run(&["records", SHOP, "--topic", "misspelled", "-w", &path]).status, 2);
     assert_eq!(fs::read_dir(folder).unwrap().count(), 0);
+    assert_eq!(
+        run(&["records", SHOP, "--topic", "orders,misspelled", "-w", &path]).status,
+        2
+    );
+    assert_eq!(
+        fs::read(&path).unwrap(),
+        stdout_of(&["records", SHOP, "--topic", "orders", "-w", "-"])
+    );
 }
 
 #[test]

@@ -53,7 +53,11 @@ fn the_command_reads_each_export_as_the_plugin_does() {
         let file = export(&tshark().write(&format!("for-command-{number}"), &bytes), layer, &[]);
         let [original, of_command] = [capture, &file].map(|path| kraft::report(path).expect("it is readable"));
         let of_plugin = read(&["-r", &file, "-z", "kraft,json"]);
-        assert_eq!(of_command.capture.messages, original.capture.messages, "{capture}");
+        let expected = match layer {
+            "OSI layer 7" => original.capture.messages_decrypted,
+            _ => original.capture.messages,
+        };
+        assert_eq!(of_command.capture.messages, expected, "{capture}");
         assert_eq!(
             of_command.capture.messages_decrypted,
             original.capture.messages_decrypted

@@ -22,8 +22,9 @@ use kraft_state::pdu::{Dissection, Pdu};
 use smallvec::SmallVec;
 use textwrap::{Options, WordSplitter};
 
-use self::Visibility::{ByName, Hidden, Shown};
 use super::Analysis;
+use super::field_sink::FieldSink;
+use super::field_sink::Visibility::{ByName, Hidden, Shown};
 use super::info::write_info_line;
 use super::row::Row;
 
@@ -33,36 +34,6 @@ const MAX_EXPERT_TEXT_LEN: usize = 207;
 const REMEDY_WIDTH: usize = 100;
 
 const CLIENT_ID: FilterId = FilterId::of(header::CLIENT_ID);
-
-/// When the packet details show a generated field. Filters, columns and `-e` always find it.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Visibility {
-    /// Always.
-    Shown,
-    /// Never, but exports of the whole tree have it.
-    Hidden,
-    /// Never, not even in exports of the whole tree. The field is only added if a filter, a column or `-e` names it.
-    ByName,
-}
-
-/// The receiver of generated fields.
-pub trait FieldSink {
-    /// Whether the field is needed. If not, its value is not computed.
-    fn wants(&self, filter: FilterId, visibility: Visibility) -> bool;
-
-    /// Receives a field that is needed.
-    fn add(&mut self, filter: FilterId, visibility: Visibility, value: FilterValue);
-
-    /// Adds a field if it is needed and has a value.
-    #[inline]
-    fn offer<'v>(&mut self, filter: FilterId, visibility: Visibility, value: impl FnOnce() -> Option<FilterValue<'v>>) {
-        if self.wants(filter, visibility)
-            && let Some(value) = value()
-        {
-            self.add(filter, visibility, value);
-        }
-    }
-}
 
 /// A decoded PDU, and all that the rest of the capture adds to it: generated fields, findings and topic names.
 pub struct AnnotatedPdu<'a> {
@@ -117,7 +88,7 @@ impl<'a> AnnotatedPdu<'a> {
     /// Writes the text of the Info column.
     pub fn write_line(&self, out: &mut String) {
         match self.row {
-            Some(row) => row.write_line(self, out),
+            Some(row) => row.write_line(self.tape.nodes(self.pdu.captured), self.names(), out),
             None => write_info_line(self.dissection, self.pdu.captured, self.tape, self.analysis, out),
         }
     }

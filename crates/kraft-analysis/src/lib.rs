@@ -20,6 +20,7 @@ mod departed;
 mod diagnose;
 mod encrypted;
 mod events;
+mod field_sink;
 mod fired;
 mod generated;
 mod host;
@@ -34,8 +35,9 @@ mod violations;
 
 pub use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
 pub use events::TlsSegment;
+pub use field_sink::{FieldSink, Visibility};
 pub use fired::RuleWords;
-pub use generated::{AnnotatedPdu, FieldSink, REPEATED_FIELDS, Visibility, topic_ids};
+pub use generated::{AnnotatedPdu, REPEATED_FIELDS, topic_ids};
 pub use info::{write_info, write_info_line};
 pub use kraft_state::pdu::{Dissection, Pass, Pdu};
 pub use options::{AnalysisOptions, AnalysisScope};

@@ -1,16 +1,17 @@
 //! What the packet list and the packet details show of a [row](kraft_protocol::decode::row), apart from its record.
 
-use kraft_protocol::bytes::FoundValue;
+use kraft_protocol::bytes::{FoundValue, TapeNodes};
 use kraft_protocol::decode::records::RECORD;
 use kraft_protocol::decode::row::RowOrigin;
 use kraft_protocol::schema::FilterValue::{Int, Present, Text};
 use kraft_protocol::schema::{FilterId, generated, header};
 use kraft_protocol::summary::records::write_record_content;
+use kraft_protocol::util::NameTable;
 use kraft_protocol::util::text::{write_number, write_text};
 use kraft_protocol::views::View;
 
-use crate::generated::Visibility::{Hidden, Shown};
-use crate::generated::{AnnotatedPdu, FieldSink};
+use crate::field_sink::FieldSink;
+use crate::field_sink::Visibility::{Hidden, Shown};
 
 const CLIENT_ID: FilterId = FilterId::of(header::CLIENT_ID);
 const BROKER_ID: FilterId = FilterId::named("kraft.broker_id");
@@ -75,7 +76,7 @@ impl<'a> Row<'a> {
     }
 
     /// Writes `[Lost] produce orders-3 no offset, NOT_ENOUGH_REPLICAS, frame 80, key "k1", 2 bytes: v1 (client shop)`.
-    pub(crate) fn write_line(&self, pdu: &AnnotatedPdu, out: &mut String) {
+    pub(crate) fn write_line(&self, nodes: TapeNodes, names: &NameTable, out: &mut String) {
         let origin = &self.origin;
         out.push_str(match origin.outcome.unwrap_or_default() {
             b"lost" => "[Lost] ",
@@ -108,9 +109,9 @@ impl<'a> Row<'a> {
             out.push_str(", ");
             return write_text(summary, out);
         }
-        let mut nodes = pdu.tape.nodes(pdu.pdu.captured).fields();
-        if let Some(record) = nodes.find(|node| node.id == RECORD).and_then(|node| node.view().cast()) {
-            write_record_content(record, pdu.names(), &mut |_, _| None, out);
+        let node = nodes.fields().find(|node| node.id == RECORD);
+        if let Some(record) = node.and_then(|node| node.view().cast()) {
+            write_record_content(record, names, &mut |_, _| None, out);
         }
         if self.has_secret() {
             out.push_str(", secret not shown");

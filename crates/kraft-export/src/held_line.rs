@@ -32,6 +32,8 @@ pub(crate) struct HeldLine {
 impl HeldLine {
     /// The size of the text of most lines, without their bodies.
     const TEXT_BYTES: usize = 1000;
+    /// If most lines are smaller, copying them takes as long as writing their bodies.
+    pub(crate) const WORTHWHILE_SIZE: usize = 8 << 10;
 
     /// The memory that the copy of a line would take.
     pub(crate) fn size_of(line: &MessageLine) -> usize {

@@ -37,18 +37,20 @@ pub(crate) fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
             Some(file) => write_records(&mut reader, is_live, false, file)?,
             None => write_records(&mut reader, is_live, io::stdout().is_terminal(), &mut Output)?,
         };
-        reader.require_known_names()?;
+        let names = reader.require_known_names();
         if let Some((file, path)) = file.zip(path) {
             if pipe::was_interrupted() && !is_live {
-                return Err(io::Error::other(format!(
-                    "Interrupted, so {} was not written",
-                    path.display()
-                )));
+                let message = format!("Interrupted, so {} was not written", path.display());
+                return Err(io::Error::other(message));
             }
-            file.persist()?;
-            let noun = if count == 1 { "record" } else { "records" };
-            print_message(format!("Wrote {count} {noun} to {}", path.display()));
+            // The records of a live capture cannot be read again, even if one of several names was wrong.
+            if count > 0 || names.is_ok() {
+                file.persist()?;
+                let noun = if count == 1 { "record" } else { "records" };
+                print_message(format!("Wrote {count} {noun} to {}", path.display()));
+            }
         }
+        names?;
         if arguments.write.is_some() {
             explain_decoding(arguments);
         }
@@ -157,7 +159,13 @@ fn write_records(reader: &mut RecordReader, is_live: bool, is_terminal: bool, ou
     let mut count = 0;
     loop {
         let step = reader.step();
-        let is_last = step == ReadStep::End || pipe::should_stop(step == ReadStep::WouldBlock);
+        // A live capture still has packets on their way.
+        let is_stopped = if is_live {
+            pipe::should_stop(step == ReadStep::WouldBlock)
+        } else {
+            pipe::was_interrupted()
+        };
+        let is_last = step == ReadStep::End || is_stopped;
         if is_last {
             reader.finish();
         }

@@ -66,7 +66,7 @@ pub(crate) fn paint_events(packet: &Packet, events: &[EventMark], is_timeline: b
             let text = FilterValue::Text(event.summary.as_bytes());
             let item = packet.painting.root().add(generated::EVENT, ByteRange::WHOLE_PDU, text);
             item.generated().set_value_label(generated::EVENT.title(), |out| {
-                out.push_str(&label(event.summary.clone()))
+                out.push_str(&label(event.summary.clone()));
             });
         }
     }

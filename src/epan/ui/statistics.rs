@@ -150,8 +150,10 @@ fn describe_response_times(turn: &mut Turn) -> ResponseTimes {
     }
     let name = |key: u8| schema::api(key.into()).map_or_else(|| format!("API key {key}"), |api| api.name.to_owned());
     ResponseTimes {
-        titles: [[c"Kafka KRaft", c"KRaft"], [c"Kafka KRaft long polls", c"Long polls"]],
-        heading: c"API",
+        titles: [
+            [c"Kafka KRaft", c"KRaft", c"API"],
+            [c"Kafka KRaft long polls", c"Long polls", c"Long polls"],
+        ],
         field: c"kraft.api_key",
         rows: (0..API_ROWS).map(name).collect(),
     }

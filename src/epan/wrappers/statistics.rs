@@ -83,10 +83,8 @@ const TABLES: usize = 2;
 
 /// The description of those tables, which have the same rows. epan hides rows without values.
 pub(crate) struct ResponseTimes {
-    /// The title and the short title of each.
-    pub(crate) titles: [[&'static CStr; 2]; TABLES],
-    /// The heading of the first column.
-    pub(crate) heading: &'static CStr,
+    /// The title of each, its short title, and the heading of its first column. tshark only prints the heading.
+    pub(crate) titles: [[&'static CStr; 3]; TABLES],
     /// The field whose value is the index of a row.
     pub(crate) field: &'static CStr,
     pub(crate) rows: Vec<String>,
@@ -120,13 +118,8 @@ unsafe extern "C" fn add_tables<D: Fn(&mut Turn) -> ResponseTimes + Stateless>(
     tables: *mut sys::GArray,
 ) {
     enter(|turn| {
-        let ResponseTimes {
-            titles,
-            heading,
-            field,
-            rows,
-        } = D::conjure()(turn);
-        for [title, short_title] in titles {
+        let ResponseTimes { titles, field, rows } = D::conjure()(turn);
+        for [title, short_title, heading] in titles {
             let [title, short_title, heading, field] = [title, short_title, heading, field].map(CStr::as_ptr);
             // SAFETY: as the caller promises. The texts are static, except for the names of rows, which epan copies.
             unsafe {

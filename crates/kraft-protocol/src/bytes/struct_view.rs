@@ -180,7 +180,7 @@ impl<'a> StructView<'a> {
         if let Some(position) = self.guess_position(ord) {
             return Some(position);
         }
-        // This is `direct_fields().find(..)`, in half the instructions.
+        // This is `direct_fields().find(..)`, without making a view of each field that it passes.
         let wanted = FieldId {
             message: self.message,
             ord,

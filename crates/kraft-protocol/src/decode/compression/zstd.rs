@@ -99,12 +99,14 @@ fn take_zstd_frame(bytes: &[u8], output: &mut BoundedOutput) -> Result<usize, Zs
 fn decompress_zstd_frame(frame: &[u8], output: &mut BoundedOutput) -> Result<usize, ZstdFrameError> {
     /// The maximum output of a block (RFC 8878, section 3.1.1.2.4).
     const MAX_BLOCK_SIZE: usize = 128 << 10;
+    /// Most frames have one small block, which Java follows with an empty one.
+    const USUAL_ROOM: usize = 2 * MAX_BLOCK_SIZE;
 
     thread_local! {
         /// A new decoder asks the CPU for its features, which is slow in a virtual machine.
         static DECODER: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
-        /// Most frames have one small block. Zeroing its room each time would take longer than decompressing it.
-        static BLOCK: RefCell<Vec<u8>> = RefCell::new(vec![0; MAX_BLOCK_SIZE]);
+        /// Zeroing the room for a small frame each time would take longer than decompressing it.
+        static ROOM: RefCell<Vec<u8>> = RefCell::new(vec![0; USUAL_ROOM]);
     }
 
     let blocks = count_zstd_blocks(frame);
@@ -117,10 +119,10 @@ fn decompress_zstd_frame(frame: &[u8], output: &mut BoundedOutput) -> Result<usi
         let result = DECODER.with_borrow_mut(|decoder| read_zstd_frame(frame, &mut target, decoder));
         (result, target.pos())
     };
-    let result = if capacity <= MAX_BLOCK_SIZE {
-        BLOCK.with_borrow_mut(|block| {
-            let (result, length) = read_into(&mut block[..capacity]);
-            output.bytes.extend_from_slice(&block[..length]);
+    let result = if capacity <= USUAL_ROOM {
+        ROOM.with_borrow_mut(|room| {
+            let (result, length) = read_into(&mut room[..capacity]);
+            output.bytes.extend_from_slice(&room[..length]);
             result
         })
     } else {

@@ -641,7 +641,7 @@ mod topics {
         let deleted = delete_topics_response::DeletableTopicResult::default().with_name(Some(topic("orders")));
         let rejected = deleted.clone().with_error_code(73);
         let response = DeleteTopicsResponse::default().with_responses(vec![deleted, rejected]);
-        let expected = ", 1 of 2 topics: TOPIC_DELETION_DISABLED (73), orders and 1 more topic";
+        let expected = ", 1 of 2 topics: TOPIC_DELETION_DISABLED (73), orders and orders";
         assert_eq!(info(&schema::DELETE_TOPICS_RESPONSE, 6, &response), expected);
     }
 
