@@ -431,7 +431,8 @@ class Window(unittest.TestCase):
     def test_one_click_shows_the_listeners_and_features(self):
         self.launch("-r", "duplicate.pcap")
         self.select("duplicate.pcap", 36)
-        self.assertRegex(self.details("duplicate.pcap", "Home", "End", "Right"), "(?s)Listener: .*19092.*Feature: .*metadata.version")
+        # The last line is the event of this packet.
+        self.assertRegex(self.details("duplicate.pcap", "Home", "End", "Up", "Right"), "(?s)Listener: .*19092.*Feature: .*metadata.version")
 
     def test_the_browser_gets_a_private_page_that_is_removed_on_exit(self):
         browser = self.home / "xdg-open"

@@ -1,4 +1,4 @@
-//! Dissects the frames of a file of records, each of which is a [row](kraft_protocol::decode::row).
+//! Dissects the frames of a file of records, each of which is a [row].
 
 use kraft_analysis::{Pdu, Row};
 use kraft_net::Side;

@@ -1,4 +1,4 @@
-//! Writes records as a capture for Wireshark: pcapng, with an exported PDU for each [row](kraft_protocol::decode::row).
+//! Writes records as a capture for Wireshark: pcapng, with an exported PDU for each [row].
 
 use std::borrow::Cow;
 use std::fmt;
