@@ -67,16 +67,29 @@ fn the_command_reads_each_export_as_the_plugin_does() {
             (of_plugin.verdict, of_plugin.not_read)
         );
 
-        let payloads = |path| {
+        let payloads = |path: &str| {
             let records = kraft::Reader::new().file(path).allow_incomplete().records();
             Vec::from_iter(records.expect("it is readable").map(|record| record.payload))
         };
-        assert_eq!(payloads(&*file), payloads(capture), "{capture}");
-        let refusal = command::run(&["extract", &file, "-w", &format!("{file}.extract")]);
-        assert!(
-            refusal.status == 2 && refusal.stderr.contains("exported PDUs"),
-            "{refusal:?}"
-        );
+        assert_eq!(payloads(&file), payloads(capture), "{capture}");
+
+        let extract = format!("{file}.extract");
+        let outcome = command::run(&["extract", &file, "-w", &extract]);
+        if layer == "IP" {
+            // Wireshark writes this layer as ordinary packets, which can be redacted.
+            assert_eq!(outcome.status, 0, "{outcome:?}");
+            assert_eq!(payloads(&extract).len(), payloads(capture).len());
+            let has_street = |path: &str| {
+                let bytes = std::fs::read(path).expect("it was written");
+                String::from_utf8_lossy(&bytes).contains("Mill Lane")
+            };
+            assert!(has_street(&file) && !has_street(&extract));
+        } else {
+            assert!(
+                outcome.status == 2 && outcome.stderr.contains("exported PDUs"),
+                "{outcome:?}"
+            );
+        }
     }
 }
 
