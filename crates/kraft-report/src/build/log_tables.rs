@@ -7,6 +7,7 @@ use kraft_diagnosis::Diagnosis;
 use kraft_protocol::util::NameKind;
 
 use super::assemble::render_tables;
+use super::not_read::describe_evicted_log_records;
 use super::taps::{REPORT_TAP, Tap};
 use crate::data::report::{LogPosition, Report};
 use crate::sections::rows::TableContext;
@@ -67,6 +68,9 @@ impl Report {
         (report.tables, report.rows_omitted) = render_tables(&mut tables, &context);
         report.narrowed_to = scope.description().cloned();
         report.log_position = Some(position);
+        for entry in describe_evicted_log_records(state) {
+            report.add_not_read(entry);
+        }
         Ok(report)
     }
 }

@@ -38,6 +38,7 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
     ));
     list.entries.extend(describe_unverified_batches(analysis.state()));
     list.entries.extend(describe_oversized_registrations(analysis.state()));
+    list.entries.extend(describe_evicted_log_records(analysis.state()));
     list.entries.extend(describe_hidden_changes(analysis.state()));
     list.add_missing_tcp();
     list.add_clock_faults();
@@ -251,6 +252,37 @@ fn describe_oversized_registrations(state: &State) -> Option<NotRead> {
     )?;
     entry.reason = NotReadReason::Limit;
     Some(entry)
+}
+
+/// An entry for each limit that has kept records of a metadata log from being applied.
+pub(crate) fn describe_evicted_log_records(state: &State) -> Vec<NotRead> {
+    let waiting = format!(
+        "More than the limit of {} batches or {} MiB of the metadata log were waiting for their commit",
+        limits::WAITING_LOG_BATCHES,
+        limits::HELD_LOG_BYTES >> 20
+    );
+    let transaction = format!(
+        "A transaction in the metadata log needs more than the limit of {} GiB of memory",
+        limits::METADATA_TRANSACTION_BYTES >> 30
+    );
+    let mut entries = Vec::new();
+    for (count, cause) in [
+        (state.log_records_evicted_before_commit(), waiting),
+        (state.log_records_evicted_from_transaction(), transaction),
+    ] {
+        let text = match count {
+            0 => continue,
+            1 => format!("{cause}, so 1 record was not applied"),
+            _ => format!("{cause}, so {count} records were not applied"),
+        };
+        entries.push(NotRead {
+            reason: NotReadReason::Limit,
+            text: text.into(),
+            remedy: "To see them: kraftshark records --topic __cluster_metadata --list".to_owned(),
+            count,
+        });
+    }
+    entries
 }
 
 /// The entry for the changes that the rule `change_reverted` cannot judge; `None` if there are none.
@@ -523,7 +555,8 @@ impl NotReadList<'_> {
         if !self.state.capture.ports.is_server_port(port) {
             let how = match self.state.capture.coverage.frontend {
                 Frontend::CommandLine => format!("kraftshark --port {port}, or tshark -d tcp.port=={port},kraft"),
-                Frontend::Gui => format!("set TCP port {port} to KRaft in Analyze > Decode As"),
+                // Decode As would make it a port of controllers.
+                Frontend::Gui => format!("add {port} to the preference kraft.broker_ports"),
             };
             remedy += &format!(". To decode all traffic of this server: {how}");
         }

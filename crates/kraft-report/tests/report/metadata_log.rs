@@ -2,6 +2,7 @@
 
 use kafka_protocol::messages::FetchResponse;
 use kafka_protocol::messages::fetch_response::EpochEndOffset;
+use kraft_analysis::Analysis;
 use kraft_capture::Reader;
 use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::{
@@ -9,7 +10,9 @@ use kraft_protocol::schema::messages::{
     PARTITION_RECORD, REGISTER_BROKER_RECORD, TOPIC_RECORD,
 };
 use kraft_protocol::util::limits;
-use kraft_report::{Report, Style};
+use kraft_report::{LogPosition, NotReadReason, Report, Style};
+use kraft_state::facts::image::{MetadataChange, TransactionMark};
+use kraft_state::{LoggedBatch, LoggedImage};
 use kraft_testing::batches::{METADATA_TOPIC, batch, feature_level, fence, metadata_record, record, unregister};
 use kraft_testing::capture_writer::End;
 use kraft_testing::encoder::encode_json;
@@ -224,11 +227,55 @@ fn a_batch_that_cannot_wait_for_its_commit_changes_no_table_and_counts_as_not_re
     let responses = [served(7, 1, level(7, 0, 20)), served(7, 1, waiting.collect())];
     let (lines, level) = list_and_level(&responses);
     assert_eq!((&*lines[1], &*level), ("1 7 uncommitted", "20"));
-    let not_read = report_of(&capture_of(&responses)).not_read;
-    assert!(
-        not_read.iter().any(|entry| entry.to_string().contains("metadata")),
-        "{not_read:?}"
+    assert_eq!(
+        limits_of(&report_of(&capture_of(&responses))),
+        [
+            "More than the limit of 1000 batches or 64 MiB of the metadata log were waiting for their commit, so 1 record was \
+             not applied"
+        ]
     );
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_transaction_that_is_too_large_counts_as_not_read_with_its_own_limit() {
+    const BATCH: i64 = 100_000;
+    let mut image = LoggedImage::default();
+    let mut append = |change: MetadataChange, count: i64| {
+        let offsets = image.next_offset()..image.next_offset() + count;
+        let changes = offsets.clone().map(|offset| (offset, change.clone())).collect();
+        image.apply_batch(offsets, LoggedBatch { changes, frame: 0 });
+    };
+    append(MetadataChange::Transaction(TransactionMark::Begin), 1);
+    for _ in 0..54 {
+        append(MetadataChange::EligibleCleared(None), BATCH);
+    }
+    append(MetadataChange::Transaction(TransactionMark::End), 1);
+    assert!(!image.is_complete());
+
+    let mut analysis = Analysis::default();
+    analysis.set_logged_image(image);
+    let position = LogPosition {
+        offset: None,
+        time: None,
+    };
+    let report = Report::of_log(&analysis, &["partitions"], &[], position).expect("no topic is selected");
+    assert_eq!(
+        limits_of(&report),
+        [
+            "A transaction in the metadata log needs more than the limit of 1 GiB of memory, so 5368710 records were not applied"
+        ]
+    );
+    assert!(report.rows_omitted.is_empty(), "{:?}", report.rows_omitted);
+}
+
+/// The texts of the entries about limits under *Not read*.
+fn limits_of(report: &Report) -> Vec<&str> {
+    let entries = report
+        .not_read
+        .iter()
+        .filter(|entry| entry.reason == NotReadReason::Limit);
+    entries.map(|entry| entry.text.text.as_str()).collect()
 }
 
 #[test]

@@ -39,6 +39,20 @@ impl State {
         ]
     }
 
+    /// The number of records of metadata logs that were dropped because too many were waiting for their commit.
+    pub fn log_records_evicted_before_commit(&self) -> u64 {
+        self.cluster.logs.values().map(|log| log.evicted_before_commit).sum()
+    }
+
+    /// The number of records of metadata logs that were dropped because their transaction was too large.
+    pub fn log_records_evicted_from_transaction(&self) -> u64 {
+        // The diagnosis and the tables each hold their own part of the same records.
+        let of_diagnosis = self.cluster.logs.values().map(|log| log.evicted_from_transaction);
+        let images = self.images.logs.values().map(|replay| &replay.settled.image);
+        let of_tables = images.map(|image| image.evicted_from_transaction);
+        u64::max(of_diagnosis.sum(), of_tables.sum())
+    }
+
     /// The PDUs whose frame, time, counterpart or findings a check or a table may still look up.
     ///
     /// Other PDUs are only cited as evidence, which only a protocol tree shows.

@@ -72,7 +72,7 @@ impl LogReading {
         for SettledBatch { offsets, fate, content } in settled {
             if fate == BatchFate::Uncommitted {
                 // Too many batches were waiting.
-                log.evicted += content.changes.len() as u64;
+                log.evicted_before_commit += content.changes.len() as u64;
             }
             if fate != BatchFate::Committed {
                 continue;
@@ -91,7 +91,7 @@ impl LogReading {
             });
             log.transactions.add(offsets.clone(), parts, |entry, fate| match fate {
                 RecordFate::Applied => self.updates.committed.push(entry),
-                RecordFate::Evicted => log.evicted += 1,
+                RecordFate::Evicted => log.evicted_from_transaction += 1,
                 RecordFate::Aborted | RecordFate::Undecided => {}
             });
             if self.keeps_image {

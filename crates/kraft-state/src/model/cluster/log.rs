@@ -25,8 +25,10 @@ pub struct FinalizedLevel {
 pub struct MetadataLog {
     /// The records that wait for the end of their transaction.
     pub(crate) transactions: LogTransactions<LogEntry>,
-    /// The number of records that could not wait for that, or for their commit.
-    pub(crate) evicted: u64,
+    /// The number of records that could not wait for that.
+    pub(crate) evicted_from_transaction: u64,
+    /// The number of records that could not wait for their commit.
+    pub(crate) evicted_before_commit: u64,
     /// The offset after the last record that was applied.
     next_offset: i64,
     /// Whether that record was part of a snapshot, so that more with its offset may follow.

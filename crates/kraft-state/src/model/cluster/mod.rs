@@ -15,7 +15,7 @@ pub(crate) mod quorum;
 pub(crate) mod quorum_node;
 pub(crate) mod quorums;
 
-use kraft_protocol::util::{BoundedMap, Endpoint, Overflow, PduId, TimeDelta, limits};
+use kraft_protocol::util::{BoundedMap, Endpoint, Overflow, PduId, TimeDelta};
 use smallvec::SmallVec;
 
 use self::activity::Activities;
@@ -80,8 +80,7 @@ impl ClusterState {
             + self.timeouts.overflow()
             + self.logs.overflow();
         for cluster in self.logs.values() {
-            let records = Overflow::new(cluster.evicted, limits::WAITING_LOG_BATCHES);
-            count = count + cluster.feature_levels.overflow() + records;
+            count = count + cluster.feature_levels.overflow();
         }
         for cluster in self.registrations.values() {
             count = count + cluster.directories.overflow();

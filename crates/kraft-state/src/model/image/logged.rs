@@ -50,6 +50,8 @@ pub struct LoggedImage {
     with_eligible: HashMap<Option<Name>, HashSet<([u8; 16], i32)>>,
     /// The changes of the open transaction, each with its frame.
     transactions: LogTransactions<(MetadataChange, u32)>,
+    /// The number of records that could not wait for the end of their transaction.
+    pub(crate) evicted_from_transaction: u64,
 }
 
 impl LoggedImage {
@@ -103,7 +105,10 @@ impl LoggedImage {
                 }
                 self.apply(change, frame);
             }
-            RecordFate::Evicted => self.topics.overflows += 1,
+            RecordFate::Evicted => {
+                self.evicted_from_transaction += 1;
+                self.apply(MetadataChange::Unknown, frame);
+            }
             RecordFate::Aborted | RecordFate::Undecided => {}
         });
         self.transactions = transactions;
