@@ -31,6 +31,17 @@ fn a_connection_that_names_the_topic_ids_of_a_client_is_kept() {
 }
 
 #[test]
+fn the_new_file_is_checked_in_the_same_way_on_one_thread() {
+    let [one, two] = ["1", "2"].map(|threads| {
+        let out = empty_folder("extract-threads").join("out.pcapng");
+        let outcome = run(&["extract", "--threads", threads, SHOP, "-w", &out.to_string_lossy()]);
+        assert_eq!(outcome.status, 0, "{outcome:?}");
+        outcome.stderr
+    });
+    assert_eq!(one, two);
+}
+
+#[test]
 fn the_command_overwrites_nothing_and_leaves_no_file_after_an_error() {
     let folder = empty_folder("extract-command");
     let out = folder.join("out.pcapng");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use kraft::{Report, Verdict};
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::name;
-use kraft_testing::frames::{Frame, pcap_with_link_type};
+use kraft_testing::frames::{ETHERNET_HEADER_LEN, Frame, frames, pcap_with_link_type};
 use kraft_testing::registration::{request, response};
 use pcap_file::DataLink;
 
@@ -90,6 +90,22 @@ fn the_command_reads_each_export_as_the_plugin_does() {
                 "{outcome:?}"
             );
         }
+    }
+}
+
+#[test]
+fn the_command_reads_whole_packets_inside_exported_pdus() {
+    const CAPTURE: &str = "captures/records/avro.pcap";
+    let original = kraft::report(CAPTURE).expect("it is readable");
+    for (dissector, start) in [("eth_withoutfcs", 0), ("ip", ETHERNET_HEADER_LEN)] {
+        let wrap = |frame: &[u8]| exported_pdu(&[&tag(DISSECTOR_NAME, dissector.as_bytes())], &frame[start..]);
+        let export = pcap_with_link_type(DataLink::WIRESHARK_UPPER_PDU, &frames(CAPTURE), wrap);
+        let report = kraft::report_from(&export[..]).expect("it is readable");
+        assert_eq!(
+            (report.capture.messages, report.verdict),
+            (original.capture.messages, original.verdict),
+            "{dissector}"
+        );
     }
 }
 

@@ -30,8 +30,6 @@ const MAX_ROOM: usize = 8 << 20;
 pub(crate) const PIECE_BYTES: usize = 64 << 10;
 /// With this many jobs for each thread, none runs dry while the reading thread writes.
 const JOBS_PER_THREAD: usize = 4;
-/// The budget has no room for the jobs of more threads.
-const MAX_THREADS: usize = 32;
 /// If the items of a job take longer to arrive, threads gain nothing, and somebody may be waiting for the output.
 const MAX_HOLD: Duration = Duration::from_millis(50);
 
@@ -152,7 +150,7 @@ impl<W: PoolWork> OrderedPool<W> {
     pub fn new(work: Arc<W>, thread_count: usize) -> OrderedPool<W> {
         OrderedPool {
             work,
-            thread_count: thread_count.min(MAX_THREADS),
+            thread_count: thread_count.min(limits::POOL_THREADS),
             threads: None,
             declined_bytes: 0,
             held: Vec::new(),
@@ -164,7 +162,7 @@ impl<W: PoolWork> OrderedPool<W> {
         }
     }
 
-    /// Whether to [`push`](Self::push) an item of this size. If not, the caller has to [`drain`](Self::drain) the pool, and to
+    /// Whether to [`push`](Self::push) an item of this size. If not, the caller has to [`collect`](Self::collect) all results, and to
     /// process the item itself. So a small input starts no thread, and a slow one is not delayed.
     pub fn takes(&mut self, size: usize) -> bool {
         if self.thread_count < 2 || size > MAX_ITEM_BYTES {
@@ -194,32 +192,21 @@ impl<W: PoolWork> OrderedPool<W> {
         }
     }
 
-    /// Passes on the results that are ready: text to `out`, and messages to `receive`. Waits while too much is in flight.
+    /// Passes on the results that are ready: text to `out`, and messages to `receive`. Waits while too much is in flight, and with
+    /// `wants_all` for the results of all items.
     ///
     /// # Errors
     /// If `out` or `receive` fails.
     #[inline]
     pub fn collect(
         &mut self,
+        wants_all: bool,
         out: &mut dyn Write,
         receive: impl FnMut(W::Message, &mut dyn Write) -> io::Result<()>,
     ) -> io::Result<()> {
-        if self.held_since.is_some_and(|since| since.elapsed() > MAX_HOLD) {
-            return self.drain(out, receive);
+        if !wants_all && self.held_since.is_none_or(|since| since.elapsed() <= MAX_HOLD) {
+            return self.pass_on(self.thread_count * JOBS_PER_THREAD, out, receive);
         }
-        self.pass_on(self.thread_count * JOBS_PER_THREAD, out, receive)
-    }
-
-    /// Like [`collect`](Self::collect), but waits for the results of all items.
-    ///
-    /// # Errors
-    /// If `out` or `receive` fails.
-    #[inline]
-    pub fn drain(
-        &mut self,
-        out: &mut dyn Write,
-        receive: impl FnMut(W::Message, &mut dyn Write) -> io::Result<()>,
-    ) -> io::Result<()> {
         if !self.held.is_empty() {
             self.start_job();
         }
@@ -362,9 +349,9 @@ mod tests {
             let receive = |number, out: &mut dyn Write| out.write_all(&[b'#', number]);
             for &item in &items {
                 pool.push(item, JOB_BYTES);
-                pool.collect(&mut out, receive).unwrap();
+                pool.collect(false, &mut out, receive).unwrap();
             }
-            pool.drain(&mut out, receive).unwrap();
+            pool.collect(true, &mut out, receive).unwrap();
             assert!(out == expected, "the output of {thread_count} threads differs");
             assert_eq!(*pool.work.in_turn.lock().unwrap(), Vec::from_iter((1..60).step_by(2)));
         }
@@ -390,10 +377,10 @@ mod tests {
         let mut out = Lagging(Arc::clone(&pool.work), 0);
         for _ in 0..40 {
             pool.push((0, 20_000_000), 1 << 20);
-            pool.collect(&mut out, |_, _| Ok(())).unwrap();
+            pool.collect(false, &mut out, |_, _| Ok(())).unwrap();
             assert!(pool.charged <= limits::POOL_BYTES);
         }
-        pool.drain(&mut out, |_, _| Ok(())).unwrap();
+        pool.collect(true, &mut out, |_, _| Ok(())).unwrap();
         assert_eq!(out.1, 800_000_000);
     }
 
@@ -410,6 +397,6 @@ mod tests {
         let mut pool = started_pool(2);
         pool.push((0, 0), 1);
         pool.push((1, 0), 1);
-        let _ = pool.drain(&mut io::sink(), |_, _| Ok(()));
+        let _ = pool.collect(true, &mut io::sink(), |_, _| Ok(()));
     }
 }

@@ -1,7 +1,7 @@
 //! A new file that only its owner can read, and that only gets its name when it is complete.
 
 use std::fs::File;
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
 use tempfile::NamedTempFile;
@@ -27,17 +27,17 @@ impl<'a> PrivateFile<'a> {
 
     /// The temporary file. From now on, the program has to check [`pipe::was_interrupted`].
     fn temporary(&mut self) -> io::Result<&NamedTempFile> {
-        let file = self.take()?;
+        let file = self.take_or_create()?;
         Ok(self.temporary.insert(file))
     }
 
     /// Gives the file its name.
     pub(crate) fn persist(mut self) -> io::Result<File> {
-        let persisted = self.take()?.persist_noclobber(self.path);
+        let persisted = self.take_or_create()?.persist_noclobber(self.path);
         persisted.map_err(|failure| creation_error(self.path, &failure.error))
     }
 
-    fn take(&mut self) -> io::Result<NamedTempFile> {
+    fn take_or_create(&mut self) -> io::Result<NamedTempFile> {
         if let Some(file) = self.temporary.take() {
             return Ok(file);
         }
@@ -54,6 +54,22 @@ impl Write for PrivateFile<'_> {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+impl Read for PrivateFile<'_> {
+    /// Ctrl+C ends the file, so that nobody has to wait for the rest to be read.
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if pipe::was_interrupted() {
+            return Ok(0);
+        }
+        self.temporary()?.as_file().read(buffer)
+    }
+}
+
+impl Seek for PrivateFile<'_> {
+    fn seek(&mut self, position: SeekFrom) -> io::Result<u64> {
+        self.temporary()?.as_file().seek(position)
     }
 }
 

@@ -105,6 +105,8 @@ limits! {
             "a transaction in the metadata log", "its earlier records count as uncommitted";
         POOL_BYTES: usize = 128 << 20, Bytes,
             "the work in flight on all threads of `records`, `messages` and `extract`", "reading waits for the threads";
+        // That budget has no room for the jobs of more threads.
+        POOL_THREADS: usize = 32, Count, "the number of those threads", "further cores are not used";
         QUEUED_MESSAGE_BYTES: usize = 256 << 20, Bytes,
             "the messages that the library holds while a request waits for its response",
             "the request is returned without it";

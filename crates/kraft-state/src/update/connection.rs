@@ -32,12 +32,14 @@ impl State {
     /// # Panics
     ///
     /// Panics if the connection was evicted.
+    #[inline]
     pub fn connection_mut(&mut self, id: ConnectionId) -> &mut Connection {
         let (connection, _) = self.connection_and_latency_mut(id);
         connection
     }
 
     /// Borrows a connection and the latency state at the same time. Panics if the connection was evicted.
+    #[inline]
     pub(super) fn connection_and_latency_mut(&mut self, id: ConnectionId) -> (&mut Connection, &mut LatencyState) {
         let connection = self
             .connections

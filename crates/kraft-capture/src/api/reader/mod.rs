@@ -3,7 +3,7 @@
 mod log_files;
 mod searches;
 
-use std::io::{self, BufWriter, Read, Write};
+use std::io::{self, BufWriter, Read, Seek, Write};
 use std::ops::ControlFlow;
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
@@ -532,26 +532,36 @@ impl<'a> Reader<'a> {
         extract::run(pipeline, &inputs, &options, target, &mut on_progress, &mut out)
     }
 
-    /// Like [`extract`](Reader::extract). Also returns the report of the new file, which another thread makes meanwhile.
+    /// Like [`extract`](Reader::extract). Also returns the report of the new file. With several [threads](Reader::threads), one
+    /// of them makes it meanwhile. Otherwise, the file is read again.
     ///
     /// # Errors
     /// Fails in the same cases as [`extract`](Reader::extract), and if no thread can be started.
     #[doc(hidden)]
-    pub fn extract_with_report(mut self, target: &ExtractTarget, out: impl Write) -> io::Result<(Extract, Report)> {
+    pub fn extract_with_report(
+        mut self,
+        target: &ExtractTarget,
+        mut file: impl Read + Write + Seek,
+    ) -> io::Result<(Extract, Report)> {
         const BUFFER_SIZE: usize = 256 << 10;
 
         self.load_topic_lists()?;
         let options = self.options.clone();
-        let (out, copy) = extract::tee(out);
-        let diagnose = move || {
+        let diagnose = move |written: &mut dyn Read| {
             let reader = Reader {
                 options,
                 ..Reader::default()
             };
-            reader.stream("The extract", copy).without_charts().report()
+            reader.stream("The extract", written).without_charts().report()
         };
+        if self.threads < 2 {
+            let extract = self.extract(target, BufWriter::with_capacity(BUFFER_SIZE, &mut file))?;
+            file.rewind()?;
+            return Ok((extract, diagnose(&mut file)?));
+        }
+        let (out, mut copy) = extract::tee(file);
         thread::scope(|scope| {
-            let checker = thread::Builder::new().spawn_scoped(scope, diagnose)?;
+            let checker = thread::Builder::new().spawn_scoped(scope, move || diagnose(&mut copy))?;
             let extract = self.extract(target, BufWriter::with_capacity(BUFFER_SIZE, out));
             let report = checker.join().unwrap_or_else(|panic| resume_unwind(panic));
             Ok((extract?, report?))

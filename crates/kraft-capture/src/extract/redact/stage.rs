@@ -146,12 +146,7 @@ impl RedactionStage {
 
     fn collect(&mut self, wants_all: bool) {
         let fail = |(), _: &mut dyn io::Write| Err(io::ErrorKind::Other.into());
-        let result = if wants_all {
-            self.pool.drain(&mut io::sink(), fail)
-        } else {
-            self.pool.collect(&mut io::sink(), fail)
-        };
-        self.has_failed |= result.is_err();
+        self.has_failed |= self.pool.collect(wants_all, &mut io::sink(), fail).is_err();
     }
 
     fn copy(&mut self, place: StreamPlace, original: StreamBytes) -> HeldBytes {
