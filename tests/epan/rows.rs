@@ -7,6 +7,7 @@ use data_encoding::{BASE64, HEXLOWER};
 use kraft_testing::batches::{batch, record_with_header};
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{every_capture, in_parallel, name, sample, sample_if_quick};
+use kraft_testing::files::empty_folder;
 use kraft_testing::produce;
 use kraft_testing::sessions::parse_lines;
 use serde_json::{Value as Json, json};
@@ -264,7 +265,15 @@ fn a_record_that_is_too_large_is_cut_and_says_so() {
         [b"k2", b"v", &large],
         [b"k3", b"v", b"h"],
     ]);
-    let file = rows_of("cut", &[&tshark().write("large-records.pcap", &capture)]);
+    let capture = tshark().write("large-records.pcap", &capture);
+    let rows = empty_folder("rows-cut").join("rows.pcapng");
+    let outcome = run(&["records", &capture, "-w", &rows.to_string_lossy()]);
+    assert!(
+        outcome.status == 3 && outcome.stderr.contains("3 records, the first one in frame "),
+        "{outcome:?}"
+    );
+
+    let file = rows_of("cut", &[&capture]);
     let names = [
         "kraft.record.offset",
         "kraft.record.key_length",

@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::{Arc, Mutex};
 
+use kraft_state::count_sighting;
+
 use super::datum::{DatumExport, Undecoded};
 use super::line::LineWriter;
 use super::list::ListCells;
@@ -79,7 +81,11 @@ impl RecordFormatter {
             match &mut self.writer {
                 RecordWriter::Json(lines) => lines.write(record, transfer, decoder, out)?,
                 RecordWriter::List => self.cells.add(record, transfer, decoder).map_err(io::Error::other)?,
-                RecordWriter::Rows(rows) => rows.write(record, out)?,
+                RecordWriter::Rows(rows) => {
+                    if !rows.write(record, out)? {
+                        count_sighting(&mut self.unread.cut_rows, transfer.frame);
+                    }
+                }
             }
             self.count += u64::from(transfer.is_selected);
         }

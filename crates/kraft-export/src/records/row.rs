@@ -70,11 +70,11 @@ impl RowWriter {
         out.write_all(&std::mem::take(&mut self.header))
     }
 
-    /// Writes the frame of a record.
+    /// Writes the frame of a record. Returns whether all of it has fit.
     ///
     /// # Errors
     /// If `out` cannot be written.
-    pub(super) fn write(&mut self, record: &Record, out: &mut dyn io::Write) -> io::Result<()> {
+    pub(super) fn write(&mut self, record: &Record, out: &mut dyn io::Write) -> io::Result<bool> {
         self.begin_frame(record, RowOrigin::default());
         let headers = record.headers.iter();
         let headers = headers.map(|header| (header.key.as_bytes(), header.value.as_bytes()));
@@ -84,7 +84,9 @@ impl RowWriter {
             record.payload.as_bytes(),
             &mut self.frame,
         );
-        self.end_frame(record, out)
+        let is_whole = self.frame.len() <= MAX_FRAME_LEN;
+        self.end_frame(record, out)?;
+        Ok(is_whole)
     }
 
     /// Writes the frame of a record of the metadata log. Of one that cannot be decoded, any byte may be secret.

@@ -25,6 +25,8 @@ pub(super) struct UnreadRecords {
     /// The records of the metadata log whose fields are unknown.
     pub(super) metadata_records: Option<Sightings>,
     oversized_messages: Option<Sightings>,
+    /// The records that are too large for a frame of a file of records.
+    pub(super) cut_rows: Option<Sightings>,
     /// The placeholders of the topic ids that the filter has rejected without knowing their names.
     pub(super) skipped_ids: BTreeSet<Name>,
 }
@@ -47,6 +49,7 @@ impl UnreadRecords {
     pub(super) fn append_batches(&mut self, later: &UnreadRecords) {
         add_sightings(&mut self.malformed_batches, later.malformed_batches);
         add_sightings(&mut self.oversized_messages, later.oversized_messages);
+        add_sightings(&mut self.cut_rows, later.cut_rows);
     }
 
     /// An entry for each kind of thing that is missing.
@@ -87,6 +90,12 @@ impl UnreadRecords {
                 "Select fewer topics or clients",
             ),
             oversized,
+            places.describe(
+                self.cut_rows,
+                ["A record", "records"],
+                "exceeded the 256 KiB that Wireshark accepts for a frame, so filters cannot search the rest",
+                "The filter kraft.record.cut finds them. To print them whole: kraftshark records FILE",
+            ),
             filter.topics.describe_skipped(&self.skipped_ids, state.topic_names()),
         ];
         entries.into_iter().flatten().collect()
