@@ -6,10 +6,11 @@ use kraft_testing::corpus::in_parallel;
 use kraft_testing::frames::frames_in;
 use kraft_testing::scenes::protocol::{
     ACCEPTED, MISTAKES, PASSWORD, USERS, after_many_records, bare_token_capture, batch_with_wrong_records, path_of,
-    with_snap_length,
+    with_snap_length, wrong_key_capture,
 };
 use serde_json::Value;
 
+use crate::harness::command::run_with_input;
 use crate::harness::tshark::tshark;
 
 /// The report of tshark, which builds no protocol tree for it.
@@ -83,6 +84,23 @@ fn the_tree_does_not_show_a_bare_token() {
         let file = tshark().write(&format!("bare-token-{index}.pcap"), &bare_token_capture(user));
         let tree = tshark().run(&["-r", &file, "-O", "kraft"]);
         assert!(tree.contains("bare SASL token"), "{tree}");
+        assert!(!tree.contains(PASSWORD) && !tree.contains(&password_in_hex), "{tree}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_token_in_a_request_with_the_wrong_api_key_is_not_shown() {
+    for key in 0..95 {
+        let lines = run_with_input(&["messages", "-"], &wrong_key_capture(key)).stdout;
+        assert!(lines.contains(&format!(r#""api_key":{key},"#)), "{lines}");
+        assert!(!lines.contains(PASSWORD), "{lines}");
+    }
+    let file = tshark().write("wrong-key.pcap", &wrong_key_capture(37));
+    for passes in ["-n", "-2n"] {
+        let tree = tshark().run(&[passes, "-r", &file, "-O", "kraft"]);
+        assert!(tree.contains("CreatePartitions v1 Request"), "{tree}");
+        let password_in_hex = data_encoding::HEXLOWER.encode(PASSWORD.as_bytes());
         assert!(!tree.contains(PASSWORD) && !tree.contains(&password_in_hex), "{tree}");
     }
 }

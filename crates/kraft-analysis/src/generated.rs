@@ -375,6 +375,7 @@ impl Analysis {
             has_older_layout: false,
             is_malformed: false,
             is_overwritten: false,
+            is_in_place_of_token: false,
             inner: None,
             undecoded_inner: None,
             request: None,

@@ -219,10 +219,20 @@ pub fn after_many_records(last_batch: Vec<u8>) -> Conversation {
 
 /// A client that sends its PLAIN token without a header after SaslHandshake v1.
 pub fn bare_token_capture(user: &str) -> Vec<u8> {
+    after_plain_handshake(&with_size_prefix(format!("\0{user}\0{PASSWORD}").into_bytes()))
+}
+
+/// A client that sends SaslAuthenticate v1 with the key of another API.
+pub fn wrong_key_capture(key: i16) -> Vec<u8> {
+    let token = with_size_prefix(format!("\0alice\0{PASSWORD}").into_bytes());
+    after_plain_handshake(&request(key, 1, 2, &token))
+}
+
+fn after_plain_handshake(pdu: &[u8]) -> Vec<u8> {
     let mut conversation = Conversation::new();
     conversation.request(&request(17, 1, 1, b"\0\x05PLAIN"));
     conversation.respond(&response(1, b"\0\0\0\0\0\x01\0\x05PLAIN"));
-    conversation.request(&with_size_prefix(format!("\0{user}\0{PASSWORD}").into_bytes()));
+    conversation.request(pdu);
     conversation.capture.close(&conversation.connection, End::Server);
     conversation.finish()
 }

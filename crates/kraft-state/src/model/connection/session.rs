@@ -45,6 +45,8 @@ pub struct Session {
     pub user: Option<Name>,
     /// The side that has to send the next SASL message; `None` unless an authentication is in progress.
     pub sasl_turn: Option<SaslTurn>,
+    /// The first request of another API that has come where SaslAuthenticate was due. It may be that message with a wrong key.
+    pub(crate) in_place_of_token: Option<PduId>,
     /// Whether the sides are exchanging raw SASL tokens, as they do after SaslHandshake v0.
     pub sasl_tokens: bool,
     /// Whether raw SASL tokens were ever exchanged.

@@ -63,6 +63,7 @@ pub fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Dissection, Option
         has_older_layout: false,
         is_malformed: false,
         is_overwritten: false,
+        is_in_place_of_token: id.is_some() && id == state.connection(pdu.connection).session.in_place_of_token,
         inner: None,
         undecoded_inner: None,
         request: None,
@@ -112,7 +113,7 @@ fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
         let connection = state.connection_mut(pdu.connection);
         new_pdu.is_first_request = connection.usage.first_request_at.is_none();
         new_pdu.begins_work = connection.usage.activity.is_none() && is_workload_api(key);
-        on_request_header(pdu, api, connection);
+        on_request_header(pdu, id, api, connection);
         record_client_id(pdu, id, api, state);
     } else if opens_with_kerberos(pdu, state.connection(pdu.connection)) {
         let connection = state.connection_mut(pdu.connection);
@@ -152,8 +153,11 @@ fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) 
 }
 
 /// Updates a connection from the API key and version of a request.
-fn on_request_header(pdu: &Pdu, api: ApiVersion, connection: &mut Connection) {
+fn on_request_header(pdu: &Pdu, id: PduId, api: ApiVersion, connection: &mut Connection) {
     let key = api.key;
+    if connection.session.sasl_turn == Some(SaslTurn::Client) && key != SASL_AUTHENTICATE_REQUEST.key {
+        connection.session.in_place_of_token.get_or_insert(id);
+    }
     connection.session.sasl_tokens = false;
     connection.session.api_versions_refusal = None;
     connection.usage.count_request(api, pdu.frame.time);

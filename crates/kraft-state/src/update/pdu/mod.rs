@@ -94,6 +94,8 @@ pub struct Dissection {
     pub is_malformed: bool,
     /// Whether an extract has overwritten the bytes that have made it malformed.
     pub is_overwritten: bool,
+    /// Whether it is a request of another API that has come where SaslAuthenticate was due.
+    pub is_in_place_of_token: bool,
     /// The message inside an Envelope.
     pub inner: Option<ForwardedMessage>,
     /// The API key and version of the message inside an Envelope, if it could not be decoded.
@@ -204,9 +206,9 @@ impl Dissection {
     }
 
     /// Whether undecodable bytes of the PDU may be secret. They may be if they belong to no known message, to an unknown
-    /// API, or to a message that has secrets in its known versions.
+    /// API, to a message that has secrets in its known versions, or to one that may be a SASL token.
     pub fn may_hide_secrets(&self) -> bool {
-        if self.kind != PduKind::Message {
+        if self.kind != PduKind::Message || self.is_in_place_of_token {
             return true;
         }
         match self.api.and_then(|api| schema::api(api.key)) {
