@@ -23,7 +23,7 @@ async fn call_one<'p>(
     QueuedCall { dissector, bytes, tree }: QueuedCall<'p>,
 ) -> Result<(), Exception> {
     let (layers, numbers) = (call.packet.layer_count(), call.packet.layer_numbers());
-    match dissector.try_dissect(call, bytes, tree).await {
+    match call.try_dissect(dissector, bytes, tree).await {
         Err(exception) if !exception.is_fatal() => call.try_show(exception, bytes, tree).await?,
         result => result?,
     }

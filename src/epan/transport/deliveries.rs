@@ -66,11 +66,11 @@ pub(super) fn ports_and_sequence(header: &[u8]) -> Option<([u32; 2], u32)> {
 #[inline]
 pub(super) async fn call_tcp(call: &mut Call<'_>, owner: Dissector, disorder: Disorder) -> Outcome {
     if disorder == Disorder::default() && SEGMENTS.get(&call.turn).is_empty() {
-        return Ok(owner.take_over(call).await);
+        return Ok(call.pass_to(owner).await);
     }
     let accepted = match begin_segment(call, disorder) {
         Some((header, replaces_payload)) => dissect_reordered(call, owner, header, replaces_payload).await?,
-        None => owner.take_over(call).await,
+        None => call.pass_to(owner).await,
     };
     add_indirect_dependencies(call);
     Ok(accepted)
@@ -142,11 +142,11 @@ async fn dissect_reordered(
             .first_sequences()
             .map(|first| SETTINGS.get(&call.turn).tcp.sequence_in_flow(sequence, first));
         *IS_WITHHOLDING.get(&call.turn) = true;
-        let result = owner.try_dissect_header(call, tcp, sequences).await;
+        let result = call.try_dissect_header(owner, tcp, sequences).await;
         *IS_WITHHOLDING.get(&call.turn) = false;
         result?;
     } else {
-        owner.take_over(call).await;
+        call.pass_to(owner).await;
     }
     if let Some((conversation, _)) = conversation.zip(tcp) {
         for index in 0.. {

@@ -37,5 +37,5 @@ async fn dissect_dns(call: &mut Call<'_>) -> Outcome {
                 .on_dns_message(segment_of(call.bytes, None).captured, hosts, frame);
         });
     }
-    Ok(DNS.get().take_over(call).await)
+    Ok(call.pass_to(*DNS.get()).await)
 }

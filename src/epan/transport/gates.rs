@@ -93,12 +93,12 @@ fn passes_gate(call: &Call) -> bool {
 async fn dissect_ephemeral_port(call: &mut Call<'_>) -> Outcome {
     call.packet.pass_on_reassembly();
     if passes_gate(call) {
-        return Ok(PLAINTEXT.get().take_over(call).await);
+        return Ok(call.pass_to(*PLAINTEXT.get()).await);
     }
     let Some(owner) = OWNERS.get().get(&call.packet.matched_number()) else {
         return Ok(0);
     };
-    let accepted = owner.take_over(call).await;
+    let accepted = call.pass_to(*owner).await;
     if accepted != 0 && !call.packet.is_visited() {
         notes_of(&call.turn, Conversation::of(call.packet)).has_other_owner = true;
     }
@@ -127,7 +127,7 @@ async fn dissect_broker_port(call: &mut Call<'_>) -> Outcome {
         .await;
     }
     match BUILTIN.get() {
-        Some(builtin) => Ok(builtin.take_over(call).await),
+        Some(builtin) => Ok(call.pass_to(*builtin).await),
         None => Ok(0),
     }
 }

@@ -154,7 +154,7 @@ async fn recognize_in_tls(call: &mut Call<'_>) -> Outcome {
     if is_from_tls {
         tls::start_reading_records(call.packet);
     }
-    DECRYPTED.get().claim_tls_session(call);
+    call.claim_tls_session(*DECRYPTED.get());
     dissect_tls(call).await?;
     ACCEPTED
 }

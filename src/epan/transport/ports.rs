@@ -13,7 +13,7 @@ use crate::epan::program::preferences::{FileSettings, SETTINGS};
 use crate::epan::state::flows::Sender;
 use crate::epan::state::session::{frame_of, with_plugin};
 use crate::epan::wrappers::{
-    Call, Caller, Data, DissectorFunction, Global, Heuristic, Outcome, PacketSlot, PortTable, Protocol,
+    Call, Caller, DissectorFunction, Global, Heuristic, Outcome, PacketSlot, PortTable, Protocol,
 };
 
 /// The last frame that came here by its port, and was left to other dissectors.
@@ -114,9 +114,8 @@ async fn dissect_proxied(
     if caller.tcp.is_some()
         && let Some(proxy) = Heuristic::find(c"proxy_tcp").filter(|proxy| proxy.is_enabled())
     {
-        proxy
-            .dissect(call, call.bytes.start(header_length)?, &Data::Tcp(caller.tcp))
-            .await;
+        let header = call.bytes.start(header_length)?;
+        call.call_heuristic(proxy, header, caller.tcp).await;
     }
     caller.is_direct = false;
     caller.tcp = caller.tcp.map(|tcp| tcp.moved_by(header_length as i32));
@@ -161,7 +160,7 @@ pub(super) async fn dissect_by_port(call: &mut Call<'_>, port: Option<u16>) -> O
         (0, SegmentProtocol::Tls) => tls::dissect_records(call, call.bytes, caller, call.packet.number()).await,
         _ => {
             claim_if_plaintext_kafka(call, caller, sender);
-            PLAINTEXT.get().take_over(call).await
+            call.pass_to(*PLAINTEXT.get()).await
         }
     })
 }

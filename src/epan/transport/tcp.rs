@@ -156,7 +156,7 @@ async fn dissect_icmp(call: &mut Call<'_>) -> Outcome {
     } else {
         icmp
     } {
-        Some(owner) => Ok(owner.take_over(call).await),
+        Some(owner) => Ok(call.pass_to(owner).await),
         None => Ok(0),
     }
 }

@@ -12,7 +12,7 @@ use crate::epan::dissect::connections::{connection_of_payload, sender_of};
 use crate::epan::program::protocol;
 use crate::epan::state::session::{frame_ref_of, with_plugin};
 use crate::epan::wrappers::{
-    Buffer, Call, Caller, Conversation, Data, Dissector, DissectorFunction, Exception, Global, Outcome, PacketInfo,
+    Buffer, Call, Caller, Conversation, Dissector, DissectorFunction, Exception, Global, Outcome, PacketInfo,
     Registered, Turn, catch_panic,
 };
 
@@ -72,7 +72,7 @@ async fn read_records(call: &mut Call<'_>) -> Outcome {
         }
     }
     packet.pass_on_reassembly();
-    Ok(tls.dissect(call, call.bytes, &Data::Tcp(caller.tcp)).await)
+    Ok(call.dissect(tls, call.bytes, caller.tcp).await)
 }
 
 /// Dissects `bytes` that begin with a TLS record, on a connection to a port of Kafka. From `first_frame` on, the connection is TLS.
@@ -87,7 +87,7 @@ pub(super) async fn dissect_records<'p>(
     };
     hand_over(call.packet, caller, first_frame, records);
     call.packet.pass_on_reassembly();
-    records.dissect(call, bytes, &Data::Tcp(caller.tcp)).await
+    call.dissect(records, bytes, caller.tcp).await
 }
 
 pub(super) fn is_tls_dissector(dissector: Dissector) -> bool {
@@ -130,7 +130,7 @@ async fn dissect_port(call: &mut Call<'_>) -> Outcome {
     let Some(owner) = OWNERS.get(&call.turn).get(&port).copied() else {
         return Ok(0);
     };
-    Ok(owner.take_over(call).await)
+    Ok(call.pass_to(owner).await)
 }
 
 /// Puts the gate on the ports of the open file. What the user has chosen with Decode As stays.

@@ -19,6 +19,7 @@ use kraft_protocol::bytes::ByteRange;
 use super::buffer::Buffer;
 use super::caller::{Caller, CallingLayer, TcpInfo};
 use super::conversation::TcpState;
+use super::dissectors::{Dissector, Heuristic};
 use super::exception::Exception;
 use super::packet::{Address, PacketInfo, PacketSlot, Tree};
 use super::sys;
@@ -26,15 +27,6 @@ use super::turn::{Stateless, Turn, enter};
 
 /// The number of bytes that a dissector has accepted, or the exception that it throws. A heuristic accepts any number but 0.
 pub(crate) type Outcome = Result<u32, Exception>;
-
-/// The argument `data` for another dissector.
-#[derive(Clone, Copy)]
-pub(crate) enum Data {
-    /// What the current dissector has got.
-    Same,
-    /// What TCP would pass, or nothing.
-    Tcp(Option<TcpInfo>),
-}
 
 /// Reads the PDUs that TCP finds in a segment.
 pub(crate) trait PduReader {
@@ -128,7 +120,7 @@ impl<'p> Call<'p> {
     }
 
     /// For a heuristic that TLS has called: makes it call a dissector for the rest of the session.
-    pub(super) fn set_tls_application(&self, dissector: sys::dissector_handle_t) {
+    pub(crate) fn claim_tls_session(&self, dissector: Dissector) {
         if self.caller().layer != CallingLayer::Tls || self.data.is_null() {
             return;
         }
@@ -139,20 +131,21 @@ impl<'p> Call<'p> {
             #[cfg(not(since_4_2))]
             let slot = self.data.cast::<sys::dissector_handle_t>();
             if !slot.is_null() {
-                slot.write(dissector);
+                slot.write(dissector.0.as_ptr());
             }
         }
     }
 
-    /// Sets the next action. C carries it out when the function has [paused](pause).
+    /// Sets the next action. C carries it out when the result is awaited.
     #[inline]
-    fn prepare(&mut self, action: Action, catches: bool) {
+    fn perform(&mut self, action: Action, catches: bool) -> impl Future<Output = ()> + use<> {
         let raw = self.raw;
         // SAFETY: the call outlives its function, which only writes the members that are not its own state.
         unsafe {
             ((*raw).action, (*raw).catches, (*raw).target) = (action.kind, catches, action.target);
             ((*raw).tvb, (*raw).tree, (*raw).data) = (action.tvb, action.tree, action.data);
         }
+        pause()
     }
 
     /// An action on `bytes`, with the tree of the call.
@@ -167,64 +160,59 @@ impl<'p> Call<'p> {
         }
     }
 
-    /// The pointer is valid as long as `data`. Dissectors only read through it.
+    /// The action that calls a dissector for `bytes`, with the tree of the call.
     #[inline]
-    fn pointer_to(&self, data: &Data) -> *mut c_void {
-        match data {
-            Data::Same => self.data,
-            Data::Tcp(Some(TcpInfo(info))) => ptr::from_ref(info).cast_mut().cast(),
-            Data::Tcp(None) => ptr::null_mut(),
-        }
+    fn call_of(&self, dissector: Dissector, bytes: Buffer<'p>, data: *mut c_void) -> Action {
+        let mut action = self.action(sys::KRAFT_CALL_DISSECTOR, bytes);
+        (action.target.dissector, action.data) = (dissector.0.as_ptr(), data);
+        action
     }
 
-    /// The exception of the last action, which was prepared to catch.
+    /// The number of bytes that the dissector of the last action has accepted.
+    #[inline]
+    fn accepted(&self) -> u32 {
+        // SAFETY: C has set the member.
+        unsafe { (*self.raw).result as u32 }
+    }
+
+    /// The exception of the last action, which was set to catch.
     fn caught(&self) -> Result<(), Exception> {
         // SAFETY: C has set the member.
         Exception::check(unsafe { (*self.raw).exception })
     }
 
-    /// Calls a dissector, and returns the number of bytes that it has accepted.
+    /// Calls a dissector with the arguments of this call, and returns the number of bytes that it has accepted.
     #[inline]
-    pub(super) async fn call_handle(
-        &mut self,
-        dissector: sys::dissector_handle_t,
-        bytes: Buffer<'p>,
-        data: &Data,
-    ) -> u32 {
-        let mut action = self.action(sys::KRAFT_CALL_DISSECTOR, bytes);
-        (action.target.dissector, action.data) = (dissector, self.pointer_to(data));
-        self.prepare(action, false);
-        pause().await;
-        // SAFETY: C has set the member.
-        unsafe { (*self.raw).result as u32 }
+    pub(crate) async fn pass_to(&mut self, dissector: Dissector) -> u32 {
+        let action = self.call_of(dissector, self.bytes, self.data);
+        self.perform(action, false).await;
+        self.accepted()
     }
 
-    /// Like [`call_handle`](Self::call_handle), with any tree, and without throwing.
-    pub(super) async fn try_call_handle(
+    /// Calls a dissector as TCP would, and returns the number of bytes that it has accepted.
+    pub(crate) async fn dissect(&mut self, dissector: Dissector, bytes: Buffer<'p>, tcp: Option<TcpInfo>) -> u32 {
+        self.perform(self.call_of(dissector, bytes, as_data(&tcp)), false).await;
+        self.accepted()
+    }
+
+    /// Calls a heuristic as TCP would, for bytes that it is known to accept.
+    pub(crate) async fn call_heuristic(&mut self, heuristic: Heuristic, bytes: Buffer<'p>, tcp: Option<TcpInfo>) {
+        let mut action = self.action(sys::KRAFT_CALL_HEURISTIC, bytes);
+        (action.target.heuristic, action.data) = (heuristic.0.as_ptr(), as_data(&tcp));
+        self.perform(action, false).await;
+    }
+
+    /// Calls a dissector for a part of a message, whose items go below `tree`.
+    pub(crate) async fn try_dissect(
         &mut self,
-        dissector: sys::dissector_handle_t,
+        dissector: Dissector,
         bytes: Buffer<'p>,
         tree: Option<Tree<'p>>,
-        data: &Data,
     ) -> Result<(), Exception> {
-        let mut action = self.action(sys::KRAFT_CALL_DISSECTOR, bytes);
-        (action.target.dissector, action.tree, action.data) = (dissector, Tree::raw(tree), self.pointer_to(data));
-        self.prepare(action, true);
-        pause().await;
+        let mut action = self.call_of(dissector, bytes, ptr::null_mut());
+        action.tree = Tree::raw(tree);
+        self.perform(action, true).await;
         self.caught()
-    }
-
-    /// Calls a heuristic that is known to accept the bytes.
-    pub(super) async fn call_heuristic(
-        &mut self,
-        heuristic: *mut sys::heur_dtbl_entry_t,
-        bytes: Buffer<'p>,
-        data: &Data,
-    ) {
-        let mut action = self.action(sys::KRAFT_CALL_HEURISTIC, bytes);
-        (action.target.heuristic, action.data) = (heuristic, self.pointer_to(data));
-        self.prepare(action, false);
-        pause().await;
     }
 
     /// Lets TCP split `bytes` into PDUs. If it `reassembles`, it asks for the rest of the last one.
@@ -236,8 +224,7 @@ impl<'p> Call<'p> {
             begin: Some(begin_pdu::<R>),
         };
         action.data = ptr::from_ref(reader).cast_mut().cast();
-        self.prepare(action, false);
-        pause().await;
+        self.perform(action, false).await;
     }
 
     /// Lets TCP reassemble `bytes` and pass them on, as if they were the payload of the packet. `sequence` is as TCP counts it.
@@ -257,16 +244,15 @@ impl<'p> Call<'p> {
         unsafe { (*tcp.0.as_ptr()).ta = ptr::null_mut() };
         let mut action = self.action(sys::KRAFT_DISSECT_PAYLOAD, bytes);
         (action.target.tcp, action.data) = (tcp.0.as_ptr(), (&raw mut info).cast());
-        self.prepare(action, true);
-        pause().await;
+        self.perform(action, true).await;
         self.caught()
     }
 
     /// Calls TCP for the bytes of this call, and makes it believe that their payload has already begun a reassembly. It then
     /// only labels that. `sequences` has the sequence number of the segment as each flow would count it.
-    pub(super) async fn try_call_without_reassembly(
+    pub(crate) async fn try_dissect_header(
         &mut self,
-        dissector: sys::dissector_handle_t,
+        dissector: Dissector,
         tcp: TcpState<'p>,
         sequences: [u32; 2],
     ) -> Result<(), Exception> {
@@ -283,14 +269,12 @@ impl<'p> Call<'p> {
             sys::wmem_tree_insert32(reassemblies, sequences[index], placeholder.cast());
             ptr::replace(&raw mut (*flows[index]).multisegment_pdus, reassemblies)
         });
-        let result = self
-            .try_call_handle(dissector, self.bytes, self.tree, &Data::Same)
-            .await;
+        self.perform(self.call_of(dissector, self.bytes, self.data), true).await;
         for (flow, reassemblies) in flows.into_iter().zip(real) {
             // SAFETY: the flow is part of the state.
             unsafe { (*flow).multisegment_pdus = reassemblies };
         }
-        result
+        self.caught()
     }
 
     /// Throws unless these bytes were captured. epan tells a short snap length from a missing fragment and a malformed packet.
@@ -300,8 +284,7 @@ impl<'p> Call<'p> {
             start: range.at,
             length: range.len,
         };
-        self.prepare(action, false);
-        pause().await;
+        self.perform(action, false).await;
     }
 
     /// Shows the last exception in a tree and in the Info column, as epan does for one that nobody catches.
@@ -313,11 +296,18 @@ impl<'p> Call<'p> {
     ) -> Result<(), Exception> {
         let mut action = self.action(sys::KRAFT_SHOW_EXCEPTION, bytes);
         action.tree = Tree::raw(tree);
-        self.prepare(action, true);
         // SAFETY: the call outlives its function.
         unsafe { (*self.raw).exception = exception.0 };
-        pause().await;
+        self.perform(action, true).await;
         self.caught()
+    }
+}
+
+/// The argument `data` that TCP would pass. It is valid as long as `tcp`, and dissectors only read through it.
+fn as_data(tcp: &Option<TcpInfo>) -> *mut c_void {
+    match tcp {
+        Some(TcpInfo(info)) => ptr::from_ref(info).cast_mut().cast(),
+        None => ptr::null_mut(),
     }
 }
 

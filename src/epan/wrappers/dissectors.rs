@@ -3,11 +3,9 @@
 use std::ffi::{CStr, c_char, c_int, c_void};
 use std::ptr::{self, NonNull};
 
-use super::buffer::Buffer;
-use super::call::{Call, Data, Outcome, begin_entry};
-use super::conversation::{Conversation, TcpState};
-use super::exception::Exception;
-use super::packet::{PacketInfo, Tree};
+use super::call::{Call, Outcome, begin_entry};
+use super::conversation::Conversation;
+use super::packet::PacketInfo;
 use super::protocol::Protocol;
 use super::sys;
 use super::text::{borrow, c_string, copy, epan_string, is_set, leak};
@@ -41,7 +39,7 @@ impl DissectorFunction {
 
 /// A registered dissector of any protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Dissector(NonNull<sys::dissector_handle>);
+pub(crate) struct Dissector(pub(super) NonNull<sys::dissector_handle>);
 
 // SAFETY: a handle is never freed or changed. The thread that reads ahead only copies it into a script.
 unsafe impl Send for Dissector {}
@@ -86,39 +84,6 @@ impl Dissector {
         unsafe { sys::register_postdissector(self.0.as_ptr()) };
     }
 
-    /// Calls it, and returns the number of bytes that it has accepted.
-    #[inline]
-    pub(crate) fn dissect<'p>(self, call: &mut Call<'p>, bytes: Buffer<'p>, data: &Data) -> impl Future<Output = u32> {
-        call.call_handle(self.0.as_ptr(), bytes, data)
-    }
-
-    /// Calls it with the arguments of the current call.
-    #[inline]
-    pub(crate) fn take_over(self, call: &mut Call<'_>) -> impl Future<Output = u32> {
-        call.call_handle(self.0.as_ptr(), call.bytes, &Data::Same)
-    }
-
-    /// Calls it for a part of a message, whose items go below `tree`.
-    pub(crate) async fn try_dissect<'p>(
-        self,
-        call: &mut Call<'p>,
-        bytes: Buffer<'p>,
-        tree: Option<Tree<'p>>,
-    ) -> Result<(), Exception> {
-        call.try_call_handle(self.0.as_ptr(), bytes, tree, &Data::Tcp(None))
-            .await
-    }
-
-    /// For TCP: see [`Call::try_call_without_reassembly`].
-    pub(crate) async fn try_dissect_header<'p>(
-        self,
-        call: &mut Call<'p>,
-        tcp: TcpState<'p>,
-        sequences: [u32; 2],
-    ) -> Result<(), Exception> {
-        call.try_call_without_reassembly(self.0.as_ptr(), tcp, sequences).await
-    }
-
     /// The dissector that TCP calls for a conversation in this frame, unless it asks its tables.
     pub(crate) fn of_conversation(conversation: Conversation, frame: u32) -> Option<Dissector> {
         // SAFETY: the function only reads the conversation.
@@ -132,16 +97,11 @@ impl Dissector {
             sys::conversation_set_dissector_from_frame_number(conversation.0.as_ptr(), first_frame, self.0.as_ptr());
         };
     }
-
-    /// In a heuristic that TLS has called: makes TLS call it for the rest of the session.
-    pub(crate) fn claim_tls_session(self, call: &Call) {
-        call.set_tls_application(self.0.as_ptr());
-    }
 }
 
 /// A dissector that recognizes its protocol by the content.
 #[derive(Clone, Copy)]
-pub(crate) struct Heuristic(NonNull<sys::heur_dtbl_entry_t>);
+pub(crate) struct Heuristic(pub(super) NonNull<sys::heur_dtbl_entry_t>);
 
 impl Heuristic {
     /// Registers an entry point as a heuristic of the protocol `parent`.
@@ -173,11 +133,6 @@ impl Heuristic {
     pub(crate) fn is_enabled(self) -> bool {
         // SAFETY: the heuristics of C are never removed.
         is_set(unsafe { self.0.as_ref() }.enabled)
-    }
-
-    /// Calls it for bytes that it is known to accept.
-    pub(crate) async fn dissect<'p>(self, call: &mut Call<'p>, bytes: Buffer<'p>, data: &Data) {
-        call.call_heuristic(self.0.as_ptr(), bytes, data).await;
     }
 }
 

@@ -46,7 +46,7 @@ mod toolbar;
 mod turn;
 
 pub(super) use self::buffer::Buffer;
-pub(super) use self::call::{Call, Data, Outcome, PduReader};
+pub(super) use self::call::{Call, Outcome, PduReader};
 pub(super) use self::caller::{Caller, CallingLayer, TcpInfo};
 pub(super) use self::conversation::{Conversation, TcpState, tcp_stream_count};
 pub(super) use self::dissectors::{Dissector, DissectorFunction, Heuristic, NameTable, PortTable};
