@@ -6,7 +6,7 @@ use super::fields::{self, registry};
 use super::program::{preferences, protocol, topics};
 use super::state::{session, start};
 use super::wrappers::program::{self, Moment, call_at, is_tshark};
-use super::wrappers::{Exception, Turn};
+use super::wrappers::{Exception, PacketInfo, Turn, drop_file_state};
 use super::{ahead, dissect, transport, ui};
 
 pub(super) fn register_plugin() {
@@ -73,10 +73,8 @@ fn on_file_closed(turn: &mut Turn) {
 
 /// Frees what refers to the frames and conversations of a file.
 fn forget_file(turn: &Turn) {
-    ahead::forget_file(turn);
-    dissect::forget_file(turn);
-    transport::forget_file(turn);
-    preferences::forget_file(turn);
+    drop_file_state(turn);
+    PacketInfo::set_read_ahead_until(0);
 }
 
 fn on_shutdown(turn: &mut Turn) {

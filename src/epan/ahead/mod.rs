@@ -19,7 +19,5 @@ mod predictor;
 mod replay;
 mod runner;
 
-pub(super) use self::pass::{
-    advance, forget_file, is_played, on_dns_message, on_segment, on_unexpected_call, start, stop,
-};
+pub(super) use self::pass::{advance, is_played, on_dns_message, on_segment, on_unexpected_call, start, stop};
 pub(super) use self::replay::{play_frame_end, play_payload};

@@ -18,9 +18,9 @@ use crate::epan::wrappers::{Call, Global, PacketInfo, Turn};
 /// `None` unless the current pass is read ahead.
 pub(super) static CURSOR: Global<Option<Cursor>> = Global::new();
 /// The hints for the frames that epan had not reached when the reading ahead ended.
-static LEFT_OVER: Global<HashMap<u32, Hint>> = Global::new();
+static LEFT_OVER: Global<HashMap<u32, Hint>> = Global::per_file();
 /// Whether it was decided for the open file whether it is read ahead.
-static IS_DECIDED: Global<bool> = Global::new();
+static IS_DECIDED: Global<bool> = Global::per_file();
 
 /// Decides whether the file is read ahead. Call this in the first pass for a payload of Kafka: other traffic would gain nothing.
 #[inline]
@@ -126,10 +126,4 @@ pub(crate) fn stop(turn: &Turn) {
 #[inline]
 pub(crate) fn is_played(call: &Call) -> bool {
     call.packet.is_read_ahead() && CURSOR.get(&call.turn).is_some()
-}
-
-pub(crate) fn forget_file(turn: &Turn) {
-    IS_DECIDED.take(turn);
-    LEFT_OVER.take(turn);
-    PacketInfo::set_read_ahead_until(0);
 }

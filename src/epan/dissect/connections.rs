@@ -32,13 +32,8 @@ pub(crate) struct ConversationNotes {
 }
 
 /// By the index that their conversation has.
-static NOTES: Global<Vec<ConversationNotes>> = Global::new();
-static CACHE: Global<ConnectionCache> = Global::new();
-
-pub(super) fn forget_file(turn: &Turn) {
-    NOTES.take(turn);
-    CACHE.take(turn);
-}
+static NOTES: Global<Vec<ConversationNotes>> = Global::per_file();
+static CACHE: Global<ConnectionCache> = Global::per_file();
 
 /// The notes about a conversation, which are added if it has none.
 pub(crate) fn notes_of<'t>(turn: &'t Turn, conversation: Conversation) -> RefMut<'t, ConversationNotes> {

@@ -13,12 +13,3 @@ pub(super) mod segment;
 pub(super) mod simple_frames;
 pub(super) mod subdissectors;
 pub(super) mod warnings;
-
-use super::wrappers::{Painting, Turn};
-
-pub(super) fn forget_file(turn: &Turn) {
-    connections::forget_file(turn);
-    pdu::forget_file(turn);
-    simple_frames::forget_file(turn);
-    Painting::release_memory(turn);
-}

@@ -31,12 +31,8 @@ pub(super) struct FrameProgress {
 }
 
 /// The first pass sees each frame once and in order, so it needs no memory for each.
-static FIRST_PASS: Global<FrameProgress> = Global::new();
+static FIRST_PASS: Global<FrameProgress> = Global::per_file();
 static LATER_PASS: PacketSlot<FrameProgress> = PacketSlot::new();
-
-pub(super) fn forget_file(turn: &Turn) {
-    FIRST_PASS.take(turn);
-}
 
 /// Whether the first pass has not had a segment yet.
 #[inline]

@@ -16,11 +16,7 @@ struct SimpleFrame {
 }
 
 /// By the number of the frame in the file.
-static FRAMES: Global<Vec<Option<SimpleFrame>>> = Global::new();
-
-pub(super) fn forget_file(turn: &Turn) {
-    FRAMES.take(turn);
-}
+static FRAMES: Global<Vec<Option<SimpleFrame>>> = Global::per_file();
 
 /// Call this in the first pass.
 #[inline]

@@ -119,7 +119,7 @@ pub(crate) struct FileSettings {
     pub(crate) tcp: TcpPreferences,
 }
 
-pub(crate) static SETTINGS: Global<FileSettings> = Global::new();
+pub(crate) static SETTINGS: Global<FileSettings> = Global::per_file();
 
 impl FileSettings {
     #[inline]
@@ -187,10 +187,6 @@ pub(crate) fn apply(turn: &Turn) {
         has_schemas: preferences().schemas.get().is_some(),
         tcp: TcpPreferences::read(),
     };
-}
-
-pub(crate) fn forget_file(turn: &Turn) {
-    SETTINGS.take(turn);
 }
 
 #[cfg(test)]

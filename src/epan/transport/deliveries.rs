@@ -39,12 +39,8 @@ struct RecordedDelivery {
 }
 
 /// By their frames. It stays empty without later passes.
-static SEGMENTS: Global<HashMap<u32, ReorderedSegment>> = Global::new();
+static SEGMENTS: Global<HashMap<u32, ReorderedSegment>> = Global::per_file();
 static IS_WITHHOLDING: Global<bool> = Global::new();
-
-pub(super) fn forget_file(turn: &Turn) {
-    SEGMENTS.take(turn);
-}
 
 /// Whether TCP is dissecting a segment whose payload belongs to a delivery. If the snap length has cut it, TCP bypasses its
 /// reassembly and passes it on anyway.

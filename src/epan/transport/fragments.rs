@@ -11,7 +11,7 @@ use crate::epan::dissect::connections::sender_of;
 use crate::epan::dissect::segment::dissect_messages;
 use crate::epan::state::flows::Sender;
 use crate::epan::state::session::{frame_of, with_plugin};
-use crate::epan::wrappers::{Buffer, Call, Caller, CallingLayer, Conversation, Global, Outcome, Turn, catch_panic};
+use crate::epan::wrappers::{Buffer, Call, Caller, CallingLayer, Conversation, Global, Outcome, catch_panic};
 
 /// The length of the longest fragment, in bytes.
 const MAX_FRAGMENT: usize = 1024;
@@ -76,14 +76,9 @@ struct JoinedSegment {
     fragment_length: usize,
 }
 
-static FRAGMENTS: Global<Fragments> = Global::new();
+static FRAGMENTS: Global<Fragments> = Global::per_file();
 /// The joined segments that have started a connection, by their frames.
-static JOINED: Global<HashMap<u32, JoinedSegment>> = Global::new();
-
-pub(super) fn forget_file(turn: &Turn) {
-    FRAGMENTS.take(turn);
-    JOINED.take(turn);
-}
+static JOINED: Global<HashMap<u32, JoinedSegment>> = Global::per_file();
 
 /// Keeps `bytes`, which end with the current segment, if they may be the start of a request. Returns whether they may.
 pub(super) fn hold(call: &Call, bytes: Buffer, caller: &Caller) -> bool {

@@ -34,9 +34,3 @@ pub(super) fn on_file_opened(turn: &Turn) {
     tls::claim_ports(turn);
     gates::report_chosen_ports(turn);
 }
-
-pub(super) fn forget_file(turn: &Turn) {
-    fragments::forget_file(turn);
-    deliveries::forget_file(turn);
-    postdissector::forget_file(turn);
-}

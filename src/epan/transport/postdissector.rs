@@ -15,7 +15,7 @@ use crate::epan::program::protocol::{self, SHORT_NAME};
 use crate::epan::state::plugin::Plugin;
 use crate::epan::state::session::{frame_ref_of, with_plugin};
 use crate::epan::ui::{marks, tables};
-use crate::epan::wrappers::{Call, Conversation, DissectorFunction, Exception, Global, Outcome, Painting, Turn};
+use crate::epan::wrappers::{Call, Conversation, DissectorFunction, Exception, Global, Outcome, Painting};
 
 /// Finds the time of the first frame. If a file begins with a frame without one, Wireshark 4.0 counts relative times from 1970.
 #[derive(Default)]
@@ -35,11 +35,7 @@ impl CaptureStart {
     }
 }
 
-static START: Global<CaptureStart> = Global::new();
-
-pub(super) fn forget_file(turn: &Turn) {
-    START.take(turn);
-}
+static START: Global<CaptureStart> = Global::per_file();
 
 pub(super) fn register() {
     protocol::register_postdissector(DissectorFunction::new(dissect_frame));

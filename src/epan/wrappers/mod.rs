@@ -67,4 +67,4 @@ pub(super) use self::statistics::{ResponseTimes, StatisticsTree, register_respon
 pub(super) use self::table_window::{TableColumn, TableDescription, TableListener, TableWindow};
 pub(super) use self::text_window::TextWindow;
 pub(super) use self::toolbar::{Selector, Toolbar};
-pub(super) use self::turn::{Global, Registered, Turn};
+pub(super) use self::turn::{Global, Registered, Turn, drop_file_state};

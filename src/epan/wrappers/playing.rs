@@ -12,9 +12,9 @@ use super::packet::{PacketInfo, Tree};
 use super::painting::{Buffers, NumberedCall, Painting};
 use super::steps::Target;
 use super::sys;
-use super::turn::{Global, Turn};
+use super::turn::Global;
 
-static BUFFERS: Global<Buffers> = Global::new();
+static BUFFERS: Global<Buffers> = Global::per_file();
 
 /// A subdissector that is to add children to an item.
 #[derive(Clone, Copy)]
@@ -47,11 +47,6 @@ impl Painting<'_> {
                 buffers.queued.get_mut(),
             )
         }
-    }
-
-    /// Frees the memory of painting.
-    pub(crate) fn release_memory(turn: &Turn) {
-        BUFFERS.take(turn);
     }
 }
 

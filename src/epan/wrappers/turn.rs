@@ -42,36 +42,63 @@ impl<F: Copy + 'static> Stateless for F {
 }
 
 /// State of epan's thread, which is created on its first use.
-pub(crate) struct Global<T>(RefCell<Option<T>>);
+pub(crate) struct Global<T> {
+    state: RefCell<Option<T>>,
+    is_per_file: bool,
+}
 
 // SAFETY: each access needs a `Turn`, which only exists on epan's thread.
 unsafe impl<T> Sync for Global<T> {}
 
 impl<T: Default> Global<T> {
     pub(crate) const fn new() -> Global<T> {
-        Global(RefCell::new(None))
+        Global {
+            state: RefCell::new(None),
+            is_per_file: false,
+        }
+    }
+
+    /// State that begins anew with each file, because [`drop_file_state`] removes it.
+    pub(crate) const fn per_file() -> Global<T> {
+        Global {
+            state: RefCell::new(None),
+            is_per_file: true,
+        }
     }
 
     /// Panics if the state is borrowed already.
     #[inline]
-    pub(crate) fn get<'t>(&'static self, _: &'t Turn) -> RefMut<'t, T> {
-        RefMut::map(self.0.borrow_mut(), |state| match state {
+    pub(crate) fn get<'t>(&'static self, turn: &'t Turn) -> RefMut<'t, T> {
+        RefMut::map(self.state.borrow_mut(), |state| match state {
             Some(state) => state,
-            None => create(state),
+            None => self.create(state, turn),
         })
     }
 
     /// Removes the state, so that its next use begins anew.
     pub(crate) fn take(&self, _: &Turn) -> Option<T> {
-        self.0.take()
+        self.state.take()
+    }
+
+    /// If this were inlined, each user would reserve room for the state on its stack.
+    #[cold]
+    #[inline(never)]
+    fn create<'s>(&'static self, state: &'s mut Option<T>, turn: &Turn) -> &'s mut T {
+        if self.is_per_file {
+            FILE_CLEANUPS.get(turn).push(Box::new(|| drop(self.state.take())));
+        }
+        state.insert(T::default())
     }
 }
 
-/// Otherwise, each user would reserve room for the state on its stack.
-#[cold]
-#[inline(never)]
-fn create<T: Default>(state: &mut Option<T>) -> &mut T {
-    state.insert(T::default())
+/// A function for each [`Global::per_file`] that is in use, which removes its state.
+static FILE_CLEANUPS: Global<Vec<Box<dyn FnOnce()>>> = Global::new();
+
+/// Removes the state of each [`Global::per_file`].
+pub(crate) fn drop_file_state(turn: &Turn) {
+    for cleanup in FILE_CLEANUPS.take(turn).unwrap_or_default() {
+        cleanup();
+    }
 }
 
 /// What was registered with epan. It is set once, and never freed.
