@@ -1,8 +1,9 @@
 //! Reads DNS messages before Wireshark's DNS dissector does: a client that cannot resolve the name of a broker never connects.
 
+use super::handles::add_gate;
 use crate::epan::ahead;
 use crate::epan::dissect::bytes::segment_of;
-use crate::epan::program::{preferences, protocol};
+use crate::epan::program::preferences;
 use crate::epan::state::session::{frame_ref_of, with_plugin};
 use crate::epan::wrappers::{Address, Call, Dissector, DissectorFunction, Exception, Outcome, PortTable, Registered};
 
@@ -11,16 +12,8 @@ const DNS_PORT: u32 = 53;
 static DNS: Registered<Dissector> = Registered::new();
 
 pub(super) fn register() -> Result<(), Exception> {
-    if let Some(ports) = PortTable::find(c"udp.port")
-        && let Some(dns) = ports.get(DNS_PORT)
-    {
-        DNS.set(dns);
-        ports.set(
-            DNS_PORT,
-            protocol::gate_of(dns, DissectorFunction::new(dissect_dns), ", seen by KRaft")?,
-        );
-    }
-    Ok(())
+    let gate = DissectorFunction::new(dissect_dns);
+    add_gate(PortTable::named(c"udp.port"), DNS_PORT, gate, &DNS)
 }
 
 async fn dissect_dns(call: &mut Call<'_>) -> Outcome {

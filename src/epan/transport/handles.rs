@@ -1,6 +1,9 @@
 //! The dissectors of the plugin and the table of TCP's ports, which the files of this folder pass segments to.
 
-use crate::epan::wrappers::{Caller, CallingLayer, Conversation, Dissector, PacketInfo, PortTable, Registered};
+use crate::epan::program::protocol;
+use crate::epan::wrappers::{
+    Caller, CallingLayer, Conversation, Dissector, DissectorFunction, Exception, PacketInfo, PortTable, Registered,
+};
 
 /// The default port of controllers.
 pub(super) const CONTROLLER_PORT: u32 = 9093;
@@ -13,7 +16,21 @@ pub(super) static PLAINTEXT: Registered<Dissector> = Registered::new();
 pub(super) static DECRYPTED: Registered<Dissector> = Registered::new();
 
 pub(super) fn tcp_ports() -> PortTable {
-    PortTable::find(c"tcp.port").expect("Wireshark has TCP")
+    PortTable::named(c"tcp.port")
+}
+
+/// Puts a gate in front of the dissector that a table has for a number, if any, and stores that dissector in `owner`.
+pub(super) fn add_gate(
+    table: PortTable,
+    number: u32,
+    gate: DissectorFunction,
+    owner: &Registered<Dissector>,
+) -> Result<(), Exception> {
+    if let Some(dissector) = table.get(number) {
+        owner.set(dissector);
+        table.set(number, protocol::gate_of(dissector, gate, ", seen by KRaft")?);
+    }
+    Ok(())
 }
 
 /// Makes TCP call a dissector for the connection from `first_frame` on. Earlier frames must look the same in a second pass. Does

@@ -18,9 +18,8 @@ pub(super) fn register() {
 }
 
 fn add_linux_vxlan_port(_: &mut Turn) {
-    if let Some(ports) = PortTable::find(c"udp.port")
-        && let (Some(vxlan), None) = (ports.get(VXLAN_PORT), ports.get(LINUX_VXLAN_PORT))
-    {
+    let ports = PortTable::named(c"udp.port");
+    if let (Some(vxlan), None) = (ports.get(VXLAN_PORT), ports.get(LINUX_VXLAN_PORT)) {
         ports.set(LINUX_VXLAN_PORT, vxlan);
     }
 }

@@ -29,9 +29,7 @@ pub(super) fn register() {
     DECRYPTED.set(DissectorFunction::new(dissect_tls).register_as("kraft_tls", Protocol::own()));
     let ports = CONTROLLER_PORT.to_string();
     tcp_ports().set_with_preference(&ports, *PLAINTEXT.get());
-    if let Some(tls_ports) = PortTable::find(c"tls.port") {
-        tls_ports.set_with_preference(&ports, *DECRYPTED.get());
-    }
+    PortTable::named(c"tls.port").set_with_preference(&ports, *DECRYPTED.get());
 }
 
 /// Returns the length of a PROXY header at the start of a segment, and the protocol of the data after it. `port` is the one that

@@ -7,6 +7,7 @@
 use kraft_net::{QuotedSegment, Segment};
 
 use super::deliveries;
+use super::handles::add_gate;
 use super::reclaim::reclaim;
 use super::shortcut::dissect_without_tcp;
 use crate::epan::ahead;
@@ -18,7 +19,7 @@ use crate::epan::state::reordering::Disorder;
 use crate::epan::state::session::{frame_ref_of, with_plugin};
 use crate::epan::state::tracking::{Hint, split_header};
 use crate::epan::wrappers::{
-    Call, Conversation, Dissector, DissectorFunction, Exception, Outcome, PortTable, Registered, TcpState,
+    Address, Call, Conversation, Dissector, DissectorFunction, Exception, Outcome, PortTable, Registered, TcpState,
 };
 
 // The numbers of protocols in an IP header (IANA).
@@ -26,24 +27,17 @@ const ICMP: u32 = 1;
 const TCP: u32 = 6;
 const ICMPV6: u32 = 58;
 
-/// Wireshark's own dissectors for [`TCP`], [`ICMP`] and [`ICMPV6`].
-static OWNERS: Registered<[Option<Dissector>; 3]> = Registered::new();
+// Wireshark's own dissectors.
+static TCP_OWNER: Registered<Dissector> = Registered::new();
+static ICMP_OWNER: Registered<Dissector> = Registered::new();
+static ICMPV6_OWNER: Registered<Dissector> = Registered::new();
 
 pub(super) fn register() -> Result<(), Exception> {
-    let Some(protocols) = PortTable::find(c"ip.proto") else {
-        return Ok(());
-    };
-    let (of_tcp, of_icmp) = (
-        DissectorFunction::new(dissect_tcp),
-        DissectorFunction::new(dissect_icmp),
-    );
-    OWNERS.set([TCP, ICMP, ICMPV6].map(|number| protocols.get(number)));
-    for (number, gate) in [(TCP, of_tcp), (ICMP, of_icmp), (ICMPV6, of_icmp)] {
-        if let Some(owner) = protocols.get(number) {
-            protocols.set(number, protocol::gate_of(owner, gate, ", seen by KRaft")?);
-        }
-    }
-    Ok(())
+    let protocols = PortTable::named(c"ip.proto");
+    add_gate(protocols, TCP, DissectorFunction::new(dissect_tcp), &TCP_OWNER)?;
+    let of_icmp = DissectorFunction::new(dissect_icmp);
+    add_gate(protocols, ICMP, of_icmp, &ICMP_OWNER)?;
+    add_gate(protocols, ICMPV6, of_icmp, &ICMPV6_OWNER)
 }
 
 /// Whether the analysis needs an IP payload. An ICMP error quotes the start of one, and so does a fragment that is not reassembled.
@@ -102,61 +96,46 @@ fn sequences_before_reset<'p>(call: &Call<'p>) -> Option<(TcpState<'p>, [u32; 2]
 }
 
 async fn dissect_tcp(call: &mut Call<'_>) -> Outcome {
-    let [Some(owner), ..] = *OWNERS.get() else { return Ok(0) };
     if call.packet.is_visited() && dissect_without_tcp(call).await? {
         return Ok(call.bytes.captured_length());
     }
     let hint = if is_reported(call) { report_segment(call) } else { None };
     let disorder = hint.and_then(|hint| prepare_conversation(call, hint));
     let before_reset = sequences_before_reset(call);
-    let accepted = deliveries::call_tcp(call, owner, disorder.unwrap_or_default()).await?;
+    let accepted = deliveries::call_tcp(call, *TCP_OWNER.get(), disorder.unwrap_or_default()).await?;
     if let Some((tcp, sequences)) = before_reset {
         tcp.set_expected_sequences(sequences);
     }
     Ok(accepted)
 }
 
-async fn dissect_icmp(call: &mut Call<'_>) -> Outcome {
-    if is_reported(call) && call.packet.is_first_pass() {
-        let frame = frame_ref_of(&call.turn, call.packet);
-        let is_ipv6 = call
-            .packet
-            .addresses()
-            .iter()
-            .all(|address| address.ip().is_some_and(|ip| ip.is_ipv6()));
-        let hint = with_plugin(&call.turn, |plugin| {
-            let message = segment_of(call.bytes, None);
-            let quoted = QuotedSegment::parse(message.captured, is_ipv6)?;
-            let header = plugin.analysis.state().connections.streams.undelivered_syn(&quoted)?;
-            let payload = Segment {
+/// If an ICMP error quotes a SYN that has not arrived, records that SYN.
+fn report_quoted_syn(call: &Call) -> Option<Hint> {
+    let frame = frame_ref_of(&call.turn, call.packet);
+    let is_ipv6 = Address::ips(call.packet.addresses()).is_some_and(|[source, _]| source.is_ipv6());
+    with_plugin(&call.turn, |plugin| {
+        let message = segment_of(call.bytes, None);
+        let quoted = QuotedSegment::parse(message.captured, is_ipv6)?;
+        let syn = WireSegment {
+            header: plugin.analysis.state().connections.streams.undelivered_syn(&quoted)?,
+            options: &[],
+            payload: Segment {
                 captured: &[],
                 length: 0,
                 ..message
-            };
-            Some(
-                plugin
-                    .track(
-                        &WireSegment {
-                            header,
-                            options: &[],
-                            payload,
-                        },
-                        frame,
-                    )
-                    .1,
-            )
-        });
-        if hint.flatten().is_some_and(|hint| hint.may_open) {
-            protocol::enable_postdissector();
-        }
+            },
+        };
+        Some(plugin.track(&syn, frame).1)
+    })?
+}
+
+async fn dissect_icmp(call: &mut Call<'_>) -> Outcome {
+    if is_reported(call) && call.packet.is_first_pass() && report_quoted_syn(call).is_some_and(|hint| hint.may_open) {
+        protocol::enable_postdissector();
     }
-    let [_, icmp, icmpv6] = *OWNERS.get();
-    match if call.packet.matched_number() == ICMPV6 {
-        icmpv6
-    } else {
-        icmp
-    } {
-        Some(owner) => Ok(call.pass_to(owner).await),
-        None => Ok(0),
-    }
+    let owner = match call.packet.matched_number() {
+        ICMPV6 => ICMPV6_OWNER.get(),
+        _ => ICMP_OWNER.get(),
+    };
+    Ok(call.pass_to(*owner).await)
 }

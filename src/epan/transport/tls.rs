@@ -16,42 +16,31 @@ use crate::epan::wrappers::{
     Registered, Turn, catch_panic,
 };
 
-#[derive(Clone, Copy)]
-struct Dissectors {
-    /// Wireshark's own.
-    tls: Dissector,
-    /// The gate in front of that.
-    records: Dissector,
-    /// The gate of the ports on which only TLS is assumed to be Kafka.
-    port_gate: Dissector,
-}
-
-/// `None` if this Wireshark has no TLS.
-static DISSECTORS: Registered<Option<Dissectors>> = Registered::new();
+/// Wireshark's own dissector.
+static TLS: Registered<Dissector> = Registered::new();
+/// The gate in front of that.
+static RECORDS_GATE: Registered<Dissector> = Registered::new();
+/// The gate of the ports on which only TLS is assumed to be Kafka.
+static PORT_GATE: Registered<Dissector> = Registered::new();
 /// The dissector that each port with that gate had before, if any. A port keeps its gate when it leaves the preference.
 static OWNERS: Global<HashMap<u32, Dissector>> = Global::new();
 
 pub(super) fn register() -> Result<(), Exception> {
-    let register = |tls| {
-        Ok(Dissectors {
-            tls,
-            records: protocol::gate_of(tls, DissectorFunction::new(read_records), ", seen by KRaft")?,
-            port_gate: protocol::gate_in_tcp(
-                DissectorFunction::new(dissect_port),
-                "KRaft if it is TLS",
-                "kraft.gate.tls_port",
-            )?,
-        })
-    };
-    DISSECTORS.set(Dissector::find(c"tls").map(register).transpose()?);
+    TLS.set(Dissector::find(c"tls").expect("Wireshark has TLS"));
+    let of_records = DissectorFunction::new(read_records);
+    RECORDS_GATE.set(protocol::gate_of(*TLS.get(), of_records, ", seen by KRaft")?);
+    let of_port = DissectorFunction::new(dissect_port);
+    PORT_GATE.set(protocol::gate_in_tcp(
+        of_port,
+        "KRaft if it is TLS",
+        "kraft.gate.tls_port",
+    )?);
     Ok(())
 }
 
 /// A record that continues in the next segment comes again, after TCP has reassembled it.
 async fn read_records(call: &mut Call<'_>) -> Outcome {
-    let Some(Dissectors { tls, .. }) = *DISSECTORS.get() else {
-        return Ok(0);
-    };
+    let tls = *TLS.get();
     ahead::on_unexpected_call(call);
     let (turn, packet, caller) = (&call.turn, call.packet, call.caller());
     if packet.is_first_pass() && protocol::is_enabled() {
@@ -82,16 +71,14 @@ pub(super) async fn dissect_records<'p>(
     caller: &Caller,
     first_frame: u32,
 ) -> u32 {
-    let Some(Dissectors { records, .. }) = *DISSECTORS.get() else {
-        return 0;
-    };
+    let records = *RECORDS_GATE.get();
     hand_over(call.packet, caller, first_frame, records);
     call.packet.pass_on_reassembly();
     call.dissect(records, bytes, caller.tcp).await
 }
 
 pub(super) fn is_tls_dissector(dissector: Dissector) -> bool {
-    DISSECTORS.get().is_some_and(|known| known.tls == dissector)
+    dissector == *TLS.get()
 }
 
 /// Whether TLS on a port is assumed to carry Kafka, and nothing else is.
@@ -103,19 +90,16 @@ pub(super) fn is_tls_only_port(turn: &Turn, port: u32) -> bool {
 
 /// Whether the records of this connection are read, as they are on each port of Kafka.
 pub(super) fn reads_records(packet: PacketInfo) -> bool {
-    let current = || Dissector::of_conversation(Conversation::of(packet), packet.number());
-    DISSECTORS.get().is_some_and(|known| current() == Some(known.records))
+    Dissector::of_conversation(Conversation::of(packet), packet.number()) == Some(*RECORDS_GATE.get())
 }
 
 /// Reads the further records of a connection on another port, once its plaintext is Kafka. They show alerts.
 pub(super) fn start_reading_records(packet: PacketInfo) {
     let conversation = Conversation::of(packet);
     // On a port of TLS, such as 443, the conversation has no dissector of its own.
-    if let Some(Dissectors { records, .. }) = *DISSECTORS.get()
-        && packet.is_first_pass()
-        && Dissector::of_conversation(conversation, packet.number()).is_none_or(is_tls_dissector)
+    if packet.is_first_pass() && Dissector::of_conversation(conversation, packet.number()).is_none_or(is_tls_dissector)
     {
-        records.claim(conversation, packet.number() + 1);
+        RECORDS_GATE.get().claim(conversation, packet.number() + 1);
     }
 }
 
@@ -135,9 +119,7 @@ async fn dissect_port(call: &mut Call<'_>) -> Outcome {
 
 /// Puts the gate on the ports of the open file. What the user has chosen with Decode As stays.
 pub(super) fn claim_ports(turn: &Turn) {
-    let Some(Dissectors { port_gate, .. }) = *DISSECTORS.get() else {
-        return;
-    };
+    let port_gate = *PORT_GATE.get();
     let ports = with_plugin(turn, |plugin| {
         let ports = &plugin.analysis.state().capture.ports;
         Vec::from_iter(

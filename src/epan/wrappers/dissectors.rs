@@ -176,11 +176,11 @@ pub(crate) struct PortTable {
 }
 
 impl PortTable {
-    /// The keys of the table must be numbers.
-    pub(crate) fn find(name: &'static CStr) -> Option<PortTable> {
+    /// The table must be one that each Wireshark has, and its keys must be numbers.
+    pub(crate) fn named(name: &'static CStr) -> PortTable {
         // SAFETY: the function only reads a table.
-        let raw = NonNull::new(unsafe { sys::find_dissector_table(name.as_ptr()) })?;
-        Some(PortTable { name, raw })
+        let raw = NonNull::new(unsafe { sys::find_dissector_table(name.as_ptr()) }).expect("Wireshark has the table");
+        PortTable { name, raw }
     }
 
     pub(crate) fn get(self, port: u32) -> Option<Dissector> {
