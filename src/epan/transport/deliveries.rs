@@ -9,7 +9,7 @@ use foldhash::HashMap;
 use crate::epan::dissect::segment::IS_DELIVERING;
 use crate::epan::program::demand::has_later_passes;
 use crate::epan::program::preferences::SETTINGS;
-use crate::epan::state::reordering::Disorder;
+use crate::epan::state::reordering::{Delivery, Disorder};
 use crate::epan::state::session::{frame_of, with_plugin};
 use crate::epan::wrappers::{Buffer, Call, Conversation, Dissector, Exception, Global, Outcome, PacketInfo, Turn};
 
@@ -23,19 +23,8 @@ struct ReorderedSegment {
     /// This tells it from other segments in a tunnel.
     sequence: u32,
     replaces_payload: bool,
-    deliveries: Vec<RecordedDelivery>,
-}
-
-/// Bytes that were out of order, and that TCP gets as if they were one segment.
-struct RecordedDelivery {
-    captured: Box<[u8]>,
-    length: u32,
-    /// As on the wire.
-    sequence: u32,
-    /// Whether the receiver of the current segment has sent them.
-    is_reversed: bool,
-    /// The frames that have carried them, as epan numbers them.
-    frames: Box<[u32]>,
+    /// Their frames have the numbers that epan shows.
+    deliveries: Vec<Delivery>,
 }
 
 /// By their frames. It stays empty without later passes.
@@ -84,14 +73,13 @@ pub(super) fn add_indirect_dependencies(call: &Call) {
     if segments.is_empty() {
         return;
     }
-    for frame in call
-        .packet
-        .unfollowed_dependencies()
-        .into_iter()
-        .filter(|frame| *frame != call.packet.number())
-    {
-        for delivery in segments.get(&frame).iter().flat_map(|segment| &segment.deliveries) {
-            delivery.add_dependencies(call.packet);
+    for frame in call.packet.unfollowed_dependencies() {
+        if frame != call.packet.number()
+            && let Some(segment) = segments.get(&frame)
+        {
+            for delivery in &segment.deliveries {
+                add_dependencies(call.packet, delivery);
+            }
         }
     }
 }
@@ -112,14 +100,12 @@ fn begin_segment(call: &Call, disorder: Disorder) -> Option<(([u32; 2], u32), bo
     }
     let replaces_payload = disorder.replaces_payload;
     if has_later_passes() {
-        segments.insert(
-            frame,
-            ReorderedSegment {
-                sequence,
-                replaces_payload,
-                deliveries: Vec::new(),
-            },
-        );
+        let segment = ReorderedSegment {
+            sequence,
+            replaces_payload,
+            deliveries: Vec::new(),
+        };
+        segments.insert(frame, segment);
     }
     Some((header, replaces_payload))
 }
@@ -157,66 +143,56 @@ async fn dissect_reordered(
 
 /// A delivery as a data source of the current packet.
 #[derive(Clone, Copy)]
-struct Delivery<'p> {
+struct DeliverySource<'p> {
     bytes: Buffer<'p>,
     sequence: u32,
     is_reversed: bool,
 }
 
-impl RecordedDelivery {
-    fn add_dependencies(&self, packet: PacketInfo) {
-        for frame in self.frames.iter().filter(|frame| **frame != packet.number()) {
-            packet.depend_on(*frame);
-        }
+fn add_dependencies(packet: PacketInfo, delivery: &Delivery) {
+    for frame in delivery.frames.iter().filter(|frame| **frame != packet.number()) {
+        packet.depend_on(*frame);
     }
+}
 
-    fn add_to<'p>(&self, call: &Call<'p>) -> Delivery<'p> {
-        let bytes = call.bytes.new_child(call.packet, &self.captured, self.length);
-        bytes.show_as_data_source(call.packet, c"Reordered TCP");
-        self.add_dependencies(call.packet);
-        Delivery {
-            bytes,
-            sequence: self.sequence,
-            is_reversed: self.is_reversed,
-        }
+fn add_source<'p>(call: &Call<'p>, delivery: &Delivery) -> DeliverySource<'p> {
+    let bytes = call.bytes.new_child(call.packet, &delivery.bytes, delivery.length);
+    bytes.show_as_data_source(call.packet, c"Reordered TCP");
+    add_dependencies(call.packet, delivery);
+    DeliverySource {
+        bytes,
+        sequence: delivery.sequence,
+        is_reversed: delivery.is_reversed,
     }
 }
 
 /// The delivery with this index in the current frame. The first pass must ask for each in turn, until there is none.
-fn next_delivery<'p>(call: &Call<'p>, index: usize) -> Option<Delivery<'p>> {
+fn next_delivery<'p>(call: &Call<'p>, index: usize) -> Option<DeliverySource<'p>> {
     let (frame, mut segments) = (frame_of(&call.turn, call.packet), SEGMENTS.get(&call.turn));
     if !call.packet.is_first_pass() {
-        return Some(segments.get(&frame)?.deliveries.get(index)?.add_to(call));
+        return Some(add_source(call, segments.get(&frame)?.deliveries.get(index)?));
     }
-    let recorded = with_plugin(&call.turn, |plugin| {
-        let delivery = plugin.reordering.advance(&mut plugin.analysis);
-        plugin.request_frames.is_reordered = delivery.is_some();
-        delivery.map(|delivery| RecordedDelivery {
-            captured: delivery.bytes[..].into(),
-            length: delivery.length,
-            sequence: delivery.sequence,
-            is_reversed: delivery.is_reversed,
-            frames: delivery
-                .frames
-                .iter()
-                .filter_map(|frame| plugin.frames.shown(*frame))
-                .collect(),
-        })
+    let delivery = with_plugin(&call.turn, |plugin| {
+        let next = plugin.reordering.advance(&mut plugin.analysis);
+        plugin.request_frames.is_reordered = next.is_some();
+        let mut delivery = next?.clone();
+        delivery.frames = Vec::from_iter(delivery.frames.iter().filter_map(|frame| plugin.frames.shown(*frame)));
+        Some(delivery)
     })??;
-    let delivery = recorded.add_to(call);
+    let source = add_source(call, &delivery);
     if let Some(segment) = segments.get_mut(&frame) {
-        segment.deliveries.push(recorded);
+        segment.deliveries.push(delivery);
     }
-    Some(delivery)
+    Some(source)
 }
 
 /// An exception is shown, so that the next delivery is not lost.
 async fn dissect_delivery<'p>(
     call: &mut Call<'p>,
     conversation: Conversation<'p>,
-    delivery: Delivery<'p>,
+    delivery: DeliverySource<'p>,
 ) -> Result<(), Exception> {
-    let Delivery {
+    let DeliverySource {
         bytes,
         sequence,
         is_reversed,

@@ -8,6 +8,7 @@ use kraft_net::{MAX_SIZE, Segment, Side, StreamChunk, StreamKey};
 const MAX_DELIVERY: usize = 1 << 20;
 
 /// Consecutive bytes that TCP gets as if they were one segment.
+#[derive(Clone)]
 pub(crate) struct Delivery {
     pub(super) key: StreamKey,
     pub(super) sender: Side,
@@ -15,6 +16,7 @@ pub(crate) struct Delivery {
     pub(crate) is_reversed: bool,
     /// The end of the overtaken run to which the bytes belong, if there is one.
     pub(super) run_end: Option<u32>,
+    /// As on the wire.
     pub(crate) sequence: u32,
     /// The captured bytes.
     pub(crate) bytes: Vec<u8>,

@@ -20,7 +20,8 @@ use kraft_net::{BySide, Side, StreamChunk, StreamKey, TcpHeader, TrackedSegment}
 use kraft_protocol::util::ConnectionId;
 
 use self::arrival::Arrival;
-use self::delivery::{Delivery, DeliveryWriter};
+pub(crate) use self::delivery::Delivery;
+use self::delivery::DeliveryWriter;
 use self::direction::{DisorderedDirection, Run};
 
 /// The connections with open holes, and what has become readable with the current segment.
