@@ -3,6 +3,8 @@
 //! TCP only learns in the first pass. Later, all that it does for most frames of Kafka is to pass on the payload, or nothing. That
 //! takes longer than decoding the message.
 
+use etherparse::TcpHeaderSlice;
+
 use super::deliveries;
 use crate::epan::dissect::needs::is_tcp_read;
 use crate::epan::dissect::segment::dissect_simple_payload;
@@ -11,17 +13,9 @@ use crate::epan::program::protocol;
 use crate::epan::state::session::frame_of;
 use crate::epan::wrappers::{Call, Exception};
 
-/// The length of a segment's header, and whether ACK is its only flag. Returns `None` unless the header was captured.
-fn header_length_and_bare_ack(segment: &[u8]) -> Option<(u32, bool)> {
-    const OFFSET_AND_FLAGS_AT: usize = 12;
-    const MIN_LENGTH: usize = 20;
-    const ACK: u16 = 1 << 4;
-
-    let bits = u16::from_be_bytes(*segment.get(OFFSET_AND_FLAGS_AT..)?.first_chunk()?);
-    let length = usize::from(bits >> 12) * 4;
-    (MIN_LENGTH..=segment.len())
-        .contains(&length)
-        .then_some((length as u32, bits & 0x0fff == ACK))
+/// Whether ACK is the only flag of a segment.
+fn is_bare_ack(tcp: &TcpHeaderSlice) -> bool {
+    tcp.ack() && !(tcp.fin() || tcp.syn() || tcp.rst() || tcp.psh() || tcp.urg() || tcp.ece() || tcp.cwr() || tcp.ns())
 }
 
 /// Dissects a segment in a later pass. Returns false if TCP has to do that.
@@ -31,17 +25,17 @@ pub(super) async fn dissect_without_tcp(call: &mut Call<'_>) -> Result<bool, Exc
     if packet.has_columns() || packet.is_quoted() || packet.is_fragment() || !protocol::is_enabled() {
         return Ok(false);
     }
-    let header = header_length_and_bare_ack(bytes.captured()).zip(deliveries::ports_and_sequence(bytes.captured()));
-    let Some(((header_length, is_bare_ack), (ports, _))) = header else {
+    let Ok(header) = TcpHeaderSlice::from_slice(bytes.captured()) else {
         return Ok(false);
     };
+    let header_length = header.slice().len() as u32;
     let (frame, length) = (frame_of(&call.turn, packet), bytes.length() - header_length);
     let sender = simple_frames::sender_in(&call.turn, frame, length);
-    let is_simple = sender.is_some() || (length == 0 && is_bare_ack);
+    let is_simple = sender.is_some() || (length == 0 && is_bare_ack(&header));
     if !is_simple || deliveries::is_reordered(&call.turn, frame) || is_tcp_read(call) {
         return Ok(false);
     }
-    packet.set_tcp_ports(ports);
+    packet.set_tcp_ports([header.source_port().into(), header.destination_port().into()]);
     if let Some(sender) = sender {
         dissect_simple_payload(call, bytes.rest(header_length)?, sender).await?;
         deliveries::add_indirect_dependencies(call);
@@ -52,6 +46,11 @@ pub(super) async fn dissect_without_tcp(call: &mut Call<'_>) -> Result<bool, Exc
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn header_length_and_bare_ack(segment: &[u8]) -> Option<(usize, bool)> {
+        let header = TcpHeaderSlice::from_slice(segment).ok()?;
+        Some((header.slice().len(), is_bare_ack(&header)))
+    }
 
     #[test]
     fn only_a_whole_header_has_a_length() {
