@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_report::TapId;
 
-use crate::epan::dissect::needs::{is_tcp_read, needs_of, readers, wanted_records};
+use crate::epan::dissect::needs::{frozen_wanted_records, is_tcp_read, needs_of, readers};
 use crate::epan::fields::{Registry, registry};
 use crate::epan::paint::Needs;
 use crate::epan::program::demand::{TSHARK, has_second_pass, prints_bytes_of_items};
@@ -63,7 +63,7 @@ impl Demand {
         Some(Demand {
             needs,
             registry: registry().frozen(needs.builtin_fields),
-            wanted_records: constant(wanted_records(&needs)()),
+            wanted_records: frozen_wanted_records(&needs),
             has_tree: call.tree.is_some(),
             hides_tree: call.tree.is_some() && !is_tcp_read(call),
             reports: if has_second_pass() {
@@ -125,21 +125,4 @@ pub(super) fn input(turn: &Turn) -> Option<(PathBuf, u32)> {
         u32::MAX
     };
     Some((file.path().into(), last_frame))
-}
-
-/// The decoder asks a function, so that epan's flags are only read for a message that has records.
-const fn constant(wanted: RecordsWanted) -> fn() -> RecordsWanted {
-    use RecordsWanted::{
-        All, Coordinators, Faults, FaultsAndCoordinators, InternalTopics, Metadata, MetadataLog, Nothing,
-    };
-    match wanted {
-        Nothing => || Nothing,
-        Metadata => || Metadata,
-        Coordinators => || Coordinators,
-        Faults => || Faults,
-        FaultsAndCoordinators => || FaultsAndCoordinators,
-        MetadataLog => || MetadataLog,
-        InternalTopics => || InternalTopics,
-        All => || All,
-    }
 }

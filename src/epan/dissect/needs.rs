@@ -134,40 +134,52 @@ pub(crate) fn needs_of(call: &Call, is_delivery: bool) -> Needs {
     needs
 }
 
-/// Returns a function that says which records are needed. A tap that lists expert items only needs a scan for faults, which has
-/// lower limits. A filter on expert items must find the same faults as the full tree, so it needs all records.
+/// Returns a function that says which records are needed, so that epan's flags are only read for a message that has records.
 ///
+/// A tap that lists expert items only needs a scan for faults, which has lower limits. A filter on expert items must find the
+/// same faults as the full tree, so it needs all records.
+#[inline]
+pub(super) fn wanted_records(needs: &Needs) -> fn() -> RecordsWanted {
+    match (needs.fields, needs.experts) {
+        _ if needs_all_records(needs) => || RecordsWanted::All,
+        (true, true) => || records_for_filter(true)(),
+        (true, false) => || records_for_filter(false)(),
+        (false, true) => || RecordsWanted::Faults,
+        (false, false) => || RecordsWanted::Metadata,
+    }
+}
+
+/// Like [`wanted_records`], but reads epan's flags at once, so that any thread can call the result.
+pub(crate) fn frozen_wanted_records(needs: &Needs) -> fn() -> RecordsWanted {
+    if needs.fields && !needs_all_records(needs) {
+        return records_for_filter(needs.experts);
+    }
+    wanted_records(needs)
+}
+
+#[inline]
+fn needs_all_records(needs: &Needs) -> bool {
+    let shows_records = needs.whole_tree || needs.transcript || needs.payloads || needs.all_faults;
+    let has_record_alias = || {
+        let aliases = registry().referenced_aliases(true);
+        aliases.iter().any(|alias| alias.needs_records())
+    };
+    shows_records || exports::needs_all_records() || (needs.builtin_fields && has_record_alias())
+}
+
 /// The records of coordinators share fields such as `kraft.group_id` with many messages. These records are decoded for any
 /// filter, so that a filter on such a field does not require decoding the records of all other topics.
 #[inline]
-pub(crate) fn wanted_records(needs: &Needs) -> fn() -> RecordsWanted {
-    fn for_filter(needs_faults: bool) -> RecordsWanted {
-        if registry().is_record_field_referenced() {
-            return RecordsWanted::All;
-        }
-        match (registry().is_metadata_field_referenced(), needs_faults) {
-            // A scan for faults decompresses all topics anyway.
-            (true, true) => RecordsWanted::All,
-            (true, false) => RecordsWanted::InternalTopics,
-            (false, true) => RecordsWanted::FaultsAndCoordinators,
-            (false, false) => RecordsWanted::Coordinators,
-        }
+fn records_for_filter(needs_faults: bool) -> fn() -> RecordsWanted {
+    if registry().is_record_field_referenced() {
+        return || RecordsWanted::All;
     }
-
-    let shows_records = needs.whole_tree || needs.transcript || needs.payloads || needs.all_faults;
-    let has_record_alias = || {
-        needs.builtin_fields
-            && registry()
-                .referenced_aliases(true)
-                .iter()
-                .any(|alias| alias.needs_records())
-    };
-    match (needs.fields, needs.experts) {
-        _ if shows_records || exports::needs_all_records() || has_record_alias() => || RecordsWanted::All,
-        (true, true) => || for_filter(true),
-        (true, false) => || for_filter(false),
-        (false, true) => || RecordsWanted::Faults,
-        (false, false) => || RecordsWanted::Metadata,
+    match (registry().is_metadata_field_referenced(), needs_faults) {
+        // A scan for faults decompresses all topics anyway.
+        (true, true) => || RecordsWanted::All,
+        (true, false) => || RecordsWanted::InternalTopics,
+        (false, true) => || RecordsWanted::FaultsAndCoordinators,
+        (false, false) => || RecordsWanted::Coordinators,
     }
 }
 
