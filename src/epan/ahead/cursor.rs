@@ -7,7 +7,7 @@ use super::chunk::{Chunk, Digest, PredictedFrame, Progress};
 use super::demand::{self, Demand};
 use super::predictor::Predictor;
 use super::runner::{FIRST_CHUNK, MAX_CHUNK, Runner};
-use crate::epan::dissect::needs::shown_severity;
+use crate::epan::dissect::needs::severity_to_exceed;
 use crate::epan::program::protocol::SHORT_NAME;
 use crate::epan::state::session::{AHEAD_OF, with_plugin};
 use crate::epan::wrappers::program::log;
@@ -181,7 +181,7 @@ impl Cursor {
         };
         let at = number_and_time(call.packet);
         predictor.next_frame = at.frame + 1;
-        predictor.demand.needs.severity = shown_severity(call.packet);
+        predictor.demand.needs.severity = severity_to_exceed(call.packet);
         let may_begin = with_plugin(&call.turn, |plugin| {
             // If a run had no plaintext Kafka, as between the segments of TLS, the next one would hardly gain anything either.
             let has_traffic = plugin.flows.has_traffic;

@@ -81,7 +81,7 @@ pub(crate) fn is_tcp_read(call: &Call) -> bool {
 /// The severity that an expert item has to exceed to change what is shown. Wireshark's main window shows the highest one in the
 /// file, and a column the highest of each packet.
 #[inline]
-pub(crate) fn shown_severity(packet: PacketInfo) -> SeverityLevel {
+pub(crate) fn severity_to_exceed(packet: PacketInfo) -> SeverityLevel {
     if packet.has_expert_column() {
         SeverityLevel::default()
     } else {
@@ -98,7 +98,7 @@ pub(crate) fn needs_of(call: &Call, is_delivery: bool) -> Needs {
         columns: call.packet.has_writable_info(),
         experts: readers.expert_tap.has_listeners(),
         all_faults: has_expert_column,
-        severity: shown_severity(call.packet),
+        severity: severity_to_exceed(call.packet),
         ..Needs::default()
     };
     if call.tree.is_some() {

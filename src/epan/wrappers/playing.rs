@@ -128,7 +128,7 @@ impl Script {
 fn begin<'p>(target: &mut Target, call: &Call<'p>, bytes: Buffer<'p>) -> Option<SeverityLevel> {
     // SAFETY: the pointers are those of the call, and each painting begins anew.
     unsafe { target.begin(call.packet.raw, Tree::raw(call.tree), bytes.raw) };
-    call.packet.has_expert_column().then(|| shown_severity(call.packet))
+    call.packet.has_expert_column().then(|| column_severity(call.packet))
 }
 
 /// `severities` are the result of [`begin`], and the highest of the painting.
@@ -144,7 +144,7 @@ unsafe fn finish<'p>(
 ) -> Played<'p> {
     target.check()?;
     if let Some((earlier, own)) = severities {
-        raise_shown_severity(packet, earlier.max(own));
+        raise_column_severity(packet, earlier.max(own));
     }
     if queued.is_empty() {
         return Ok(Vec::new());
@@ -161,7 +161,7 @@ unsafe fn finish<'p>(
 }
 
 /// The severity in the Expert column.
-fn shown_severity(packet: PacketInfo) -> SeverityLevel {
+fn column_severity(packet: PacketInfo) -> SeverityLevel {
     // SAFETY: the packet has columns, and the text is null or ends with NUL.
     unsafe {
         let text = sys::col_get_text((*packet.raw).cinfo, sys::COL_EXPERT as c_int);
@@ -174,11 +174,11 @@ fn shown_severity(packet: PacketInfo) -> SeverityLevel {
 }
 
 /// epan shows the severity of the last expert item in the column. This restores an earlier one that is higher.
-fn raise_shown_severity(packet: PacketInfo, highest: SeverityLevel) {
+fn raise_column_severity(packet: PacketInfo, highest: SeverityLevel) {
     // SAFETY: the packet has columns, and the name is null or static.
     unsafe {
         let name = sys::try_val_to_str(highest.0 as u32, sys::kraft_severity_names());
-        if highest > shown_severity(packet) && !name.is_null() {
+        if highest > column_severity(packet) && !name.is_null() {
             sys::col_add_str((*packet.raw).cinfo, sys::COL_EXPERT as c_int, name);
         }
     }
