@@ -113,7 +113,7 @@ pub(crate) fn needs_of(call: &Call, is_delivery: bool) -> Needs {
         needs.all_faults |= needs_expert_fields;
         needs.subdissectors = topics::has_subdissectors(&call.turn);
         (needs.json, needs.json_fields) = topics::json_if_needed(needs.whole_tree);
-        needs.payloads = needs.subdissectors || needs.json.is_some() || registry().is_datum_referenced();
+        needs.payloads = needs.subdissectors || needs.json.is_some() || registry().datum_fields.is_any_referenced();
         // A user who has disabled the built-in dissector wants none of its fields.
         needs.builtin_fields = readers
             .builtin
@@ -171,10 +171,10 @@ fn needs_all_records(needs: &Needs) -> bool {
 /// filter, so that a filter on such a field does not require decoding the records of all other topics.
 #[inline]
 fn records_for_filter(needs_faults: bool) -> fn() -> RecordsWanted {
-    if registry().is_record_field_referenced() {
+    if registry().record_fields.is_any_referenced() {
         return || RecordsWanted::All;
     }
-    match (registry().is_metadata_field_referenced(), needs_faults) {
+    match (registry().metadata_fields.is_any_referenced(), needs_faults) {
         // A scan for faults decompresses all topics anyway.
         (true, true) => || RecordsWanted::All,
         (true, false) => || RecordsWanted::InternalTopics,

@@ -29,18 +29,18 @@ pub(crate) struct Registry {
     /// The subtrees of those fields, in the same order, then that of the protocol, and then the expanded ones.
     pub(super) subtrees: Vec<Subtree>,
     /// The fields that need the decoded records of all topics, including the expert items of faults.
-    pub(super) record_fields: FieldSet,
+    pub(crate) record_fields: FieldSet,
     /// The fields that need all records of the metadata log. Many are in messages, too, such as the name of a topic.
-    pub(super) metadata_fields: FieldSet,
+    pub(crate) metadata_fields: FieldSet,
     /// An entry for each field in [`schema::FIELDS`]. Fields that can contain another message always count as
     /// referenced.
     pub(super) schema_fields: FieldSet,
     /// The fields that can occur anywhere, such as `kraft.null`.
-    pub(super) ubiquitous_fields: FieldSet,
+    pub(crate) ubiquitous_fields: FieldSet,
     /// The expert items by their names.
     pub(super) experts: HashMap<&'static str, RegisteredExpert>,
     /// The fields that result from decoding Avro or Protobuf, including their notes.
-    pub(super) datum_fields: FieldSet,
+    pub(crate) datum_fields: FieldSet,
     /// In a frozen copy: the aliases that are referenced.
     pub(super) frozen_aliases: Option<Vec<&'static Alias>>,
 }
@@ -104,11 +104,6 @@ impl Registry {
         self.references.is_referenced_at(filter.index())
     }
 
-    /// Whether a filter, column or output option needs a field that results from decoding Avro or Protobuf.
-    pub(crate) fn is_datum_referenced(&self) -> bool {
-        self.datum_fields.is_any_referenced()
-    }
-
     /// Whether a filter, column or output option needs this field, or a field that can occur inside it.
     pub(crate) fn is_subtree_referenced(&self, id: FieldId, field: &FieldSpec) -> bool {
         self.schema_fields.is_referenced_in(subtree_range(id, field))
@@ -118,21 +113,6 @@ impl Registry {
     #[inline]
     pub(crate) fn is_value_referenced(&self, id: FieldId) -> bool {
         self.schema_fields.is_referenced_at(field_index(id))
-    }
-
-    /// Whether a filter, column or output option needs a field that can occur anywhere, such as `kraft.null`.
-    pub(crate) fn is_ubiquitous_field_referenced(&self) -> bool {
-        self.ubiquitous_fields.is_any_referenced()
-    }
-
-    /// Whether a filter, column or output option needs a field that can occur in the records of any topic.
-    pub(crate) fn is_record_field_referenced(&self) -> bool {
-        self.record_fields.is_any_referenced()
-    }
-
-    /// Whether a filter, column or output option needs a field that can occur in the records of the metadata log.
-    pub(crate) fn is_metadata_field_referenced(&self) -> bool {
-        self.metadata_fields.is_any_referenced()
     }
 
     /// Whether a filter, column or output option needs a field that comes from the latency breakdown.

@@ -25,8 +25,9 @@ impl<'p> Painter<'p> {
         self.needs_topics =
             packet.needs(FilterId::TOPIC_PARTITION) || packet.needs.payloads || needs_schema_ids(packet);
         // Nothing can be skipped if something is needed that can occur anywhere, such as a fault or `kraft.null`.
-        self.needs_all_nodes =
-            self.needs_topics || tape.faults().next().is_some() || packet.registry.is_ubiquitous_field_referenced();
+        self.needs_all_nodes = self.needs_topics
+            || tape.faults().next().is_some()
+            || packet.registry.ubiquitous_fields.is_any_referenced();
 
         self.add_children(FRAME.field_id(0), tape.nodes(self.pdu.pdu.captured), self.root_level());
         if self.is_full() {

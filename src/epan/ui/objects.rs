@@ -12,9 +12,7 @@ use crate::epan::state::plugin::Plugin;
 use crate::epan::state::session::{frame_of, with_plugin};
 use crate::epan::wrappers::program::{is_tshark, warn, warn_in_tshark};
 use crate::epan::wrappers::taps::{self, Listener, Tap};
-use crate::epan::wrappers::{
-    ExportedObject, Global, ObjectSink, PacketInfo, Registered, Turn, register_export_objects,
-};
+use crate::epan::wrappers::{Global, ObjectSink, PacketInfo, Registered, Turn, register_export_objects};
 
 pub(crate) static TAP: Registered<Tap<()>> = Registered::new();
 /// The last frame with a PDU.
@@ -71,13 +69,7 @@ fn list_objects(turn: &mut Turn, list: Option<ObjectSink>, update: impl FnOnce(&
         update(plugin);
         let list = list?;
         plugin.objects.drain(&plugin.analysis, |frame, file| {
-            list.add(&ExportedObject {
-                frame: plugin.frames.shown(frame).unwrap_or(frame),
-                host: &file.topic,
-                content_type: file.content_type,
-                name: &file.name,
-                bytes: file.bytes,
-            });
+            list.add(plugin.frames.shown(frame).unwrap_or(frame), &file);
         })
     });
     if let Some(warning) = warning.flatten() {

@@ -18,7 +18,7 @@ use crate::epan::program::{demand, preferences, protocol};
 use crate::epan::state::plugin::Plugin;
 use crate::epan::state::session::{AHEAD_OF, end_reading, frame_of, with_plugin};
 use crate::epan::wrappers::program::{flush_stdout, is_tshark, warn_in_tshark};
-use crate::epan::wrappers::taps::{self, Listener, StatisticsOption};
+use crate::epan::wrappers::taps::{self, Listener};
 use crate::epan::wrappers::{Global, PacketInfo, Turn};
 
 /// The reports and tables that the command line has asked for, and whether each has a filter.
@@ -43,7 +43,8 @@ fn outputs() -> impl Iterator<Item = (&'static str, Output)> {
 pub(super) fn register() {
     for (name, output) in outputs() {
         let is_given = Cell::new(false);
-        taps::register_option(&format!("{PREFIX}{name}"), PrintedOption { name, output, is_given });
+        let option = PrintedOption { name, output, is_given };
+        taps::register_option(&format!("{PREFIX}{name}"), move |turn, text| option.start(turn, text));
     }
 }
 
@@ -101,8 +102,8 @@ struct PrintedOption {
     is_given: Cell<bool>,
 }
 
-impl StatisticsOption for PrintedOption {
-    fn start(&self, turn: &mut Turn, argument: &[u8]) -> Result<(), String> {
+impl PrintedOption {
+    fn start(&self, turn: &Turn, argument: &[u8]) -> Result<(), String> {
         let name = self.name;
         if self.is_given.replace(true) {
             return Err(format!(
@@ -115,9 +116,7 @@ impl StatisticsOption for PrintedOption {
         };
         result.map_err(|message| about_option(name, &message))
     }
-}
 
-impl PrintedOption {
     /// `text` follows the name of the option.
     fn start_with(&self, turn: &Turn, text: &str) -> Result<(), String> {
         let arguments = parse(text, self.output)?;

@@ -53,7 +53,7 @@ pub(super) use self::dissectors::{Dissector, DissectorFunction, Heuristic, NameT
 pub(super) use self::exception::Exception;
 pub(super) use self::experts::{ExpertRow, RegisteredExpert, SeverityLevel};
 pub(super) use self::fields::{FieldDescription, FieldSet, HeaderField, Subtree, register_fields};
-pub(super) use self::objects::{ExportedObject, ObjectSink, register_export_objects};
+pub(super) use self::objects::{ObjectSink, register_export_objects};
 pub(super) use self::packet::{Address, PacketInfo, PacketSlot, TextSlot, Tree};
 pub(super) use self::painting::{Item, MAX_LABEL_LEN, Painting};
 pub(super) use self::panics::{catch_panic, is_asked_by_test, panic_for_test};

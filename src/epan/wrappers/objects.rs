@@ -4,6 +4,8 @@ use std::ffi::{CStr, c_void};
 use std::marker::PhantomData;
 use std::ptr::{self, NonNull};
 
+use kraft_export::RecordFile;
+
 use super::packet::PacketInfo;
 use super::program::is_tshark;
 use super::protocol::Protocol;
@@ -15,15 +17,6 @@ use super::turn::{Global, Stateless, Turn, enter};
 /// The only list of tshark, which it keeps until it ends. Wireshark frees a list when its window is closed.
 static LIST_OF_TSHARK: Global<Option<NonNull<sys::export_object_list_t>>> = Global::new();
 
-/// A row of the list.
-pub(crate) struct ExportedObject<'a> {
-    pub(crate) frame: u32,
-    pub(crate) host: &'a str,
-    pub(crate) content_type: &'a str,
-    pub(crate) name: &'a str,
-    pub(crate) bytes: &'a [u8],
-}
-
 /// The list of an export that is open.
 #[derive(Clone, Copy)]
 pub(crate) struct ObjectSink<'a>(NonNull<sys::export_object_list_t>, PhantomData<&'a ()>);
@@ -34,18 +27,19 @@ impl ObjectSink<'_> {
         Some(ObjectSink((*LIST_OF_TSHARK.get(turn))?, PhantomData))
     }
 
-    pub(crate) fn add(self, object: &ExportedObject) {
+    /// Adds a row. `frame` is the number that Wireshark shows.
+    pub(crate) fn add(self, frame: u32, file: &RecordFile) {
         // SAFETY: the list is open. It frees the entry and all that this points to with `g_free`.
         unsafe {
             let entry: *mut sys::export_object_entry_t =
                 sys::g_malloc0(size_of::<sys::export_object_entry_t>() as _).cast();
-            (*entry).pkt_num = object.frame;
-            (*entry).hostname = glib_string(object.host);
-            (*entry).content_type = glib_string(object.content_type);
-            (*entry).filename = glib_string(object.name);
-            (*entry).payload_len = object.bytes.len() as _;
+            (*entry).pkt_num = frame;
+            (*entry).hostname = glib_string(&file.topic);
+            (*entry).content_type = glib_string(file.content_type);
+            (*entry).filename = glib_string(&file.name);
+            (*entry).payload_len = file.bytes.len() as _;
             (*entry).payload_data =
-                sys::wmem_memdup(ptr::null_mut(), object.bytes.as_ptr().cast(), object.bytes.len()).cast();
+                sys::wmem_memdup(ptr::null_mut(), file.bytes.as_ptr().cast(), file.bytes.len()).cast();
             let list = self.0.as_ref();
             list.add_entry.expect("a list takes entries")(list.gui_data, entry);
         }
@@ -77,8 +71,6 @@ where
     }
 
     // SAFETY: the function only asserts that it gets a callback.
-    Tap::new(
-        unsafe { sys::register_export_object(Protocol::own().0, Some(on_packet::<F>), None) },
-        tap_name,
-    )
+    let id = unsafe { sys::register_export_object(Protocol::own().0, Some(on_packet::<F>), None) };
+    Tap::new(id, tap_name)
 }

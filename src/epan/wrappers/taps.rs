@@ -218,14 +218,9 @@ impl Subscription {
     }
 }
 
-/// An option `-z NAME` of tshark.
-pub(crate) trait StatisticsOption: 'static {
-    /// Starts the option after tshark has opened the file, and before it reads a frame. `argument` begins with the name. An
-    /// error is the message with which tshark ends.
-    fn start(&self, turn: &mut Turn, argument: &[u8]) -> Result<(), String>;
-}
-
-pub(crate) fn register_option<T: StatisticsOption>(name: &str, option: T) {
+/// Registers an option `-z NAME` of tshark. `on_start` is called after tshark has opened the file, and before it reads a frame.
+/// Its argument begins with the name. Its error is the message with which tshark ends.
+pub(crate) fn register_option<F: Fn(&mut Turn, &[u8]) -> Result<(), String> + 'static>(name: &str, on_start: F) {
     /// What the function that starts an option returns.
     #[cfg(since_4_6)]
     type Started = bool;
@@ -233,11 +228,14 @@ pub(crate) fn register_option<T: StatisticsOption>(name: &str, option: T) {
     type Started = ();
 
     /// # Safety
-    /// `argument` must end with NUL, and `option` must point to a `T` that is never freed.
-    unsafe extern "C" fn start<T: StatisticsOption>(argument: *const c_char, option: *mut c_void) -> Started {
+    /// `argument` must end with NUL, and `on_start` must point to an `F` that is never freed.
+    unsafe extern "C" fn start<F>(argument: *const c_char, on_start: *mut c_void) -> Started
+    where
+        F: Fn(&mut Turn, &[u8]) -> Result<(), String>,
+    {
         let has_started = enter(|turn| {
             // SAFETY: as the caller promises.
-            let result = unsafe { (*option.cast::<T>()).start(turn, borrow(argument).to_bytes()) };
+            let result = unsafe { (*on_start.cast::<F>())(turn, borrow(argument).to_bytes()) };
             result.inspect_err(|message| report_failure(turn, message)).is_ok()
         });
         #[cfg(since_4_6)]
@@ -252,9 +250,9 @@ pub(crate) fn register_option<T: StatisticsOption>(name: &str, option: T) {
     let description = Box::new(sys::stat_tap_ui {
         group: sys::REGISTER_PACKET_STAT_GROUP_UNSORTED,
         cli_string: leak(name),
-        tap_init_cb: Some(start::<T>),
+        tap_init_cb: Some(start::<F>),
         ..Default::default()
     });
     // SAFETY: all is leaked.
-    unsafe { sys::register_stat_tap_ui(Box::into_raw(description), Box::into_raw(Box::new(option)).cast()) };
+    unsafe { sys::register_stat_tap_ui(Box::into_raw(description), Box::into_raw(Box::new(on_start)).cast()) };
 }
