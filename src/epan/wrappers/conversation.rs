@@ -51,61 +51,41 @@ impl<'p> Conversation<'p> {
 
     /// The conversation by which TCP finds the next dissector, before it has read these ports of the source and the destination.
     pub(crate) fn with_ports(packet: PacketInfo<'p>, [from, to]: [u32; 2]) -> Option<Conversation<'p>> {
-        let raw = packet.raw;
+        let frame = packet.number();
+        let [source, destination] = packet.raw_addresses();
         // SAFETY: the function only reads the addresses, and asserts that its options are valid.
-        Conversation::new(unsafe {
-            sys::find_conversation(
-                packet.number(),
-                &raw const (*raw).src,
-                &raw const (*raw).dst,
-                sys::CONVERSATION_TCP,
-                from,
-                to,
-                0,
-            )
-        })
+        let raw = unsafe { sys::find_conversation(frame, source, destination, sys::CONVERSATION_TCP, from, to, 0) };
+        Conversation::new(raw)
     }
 
     /// The one in which TCP keeps its state. With the preference `protocols.conversation_deinterlacing_key`, that is another.
     pub(crate) fn of_tcp(packet: PacketInfo<'p>, ports: [u32; 2]) -> Option<Conversation<'p>> {
-        let raw = packet.raw;
         cfg_select! {
             // SAFETY: the function only reads the packet, and asserts that its options are valid.
             since_4_6 => Conversation::new(unsafe {
-                let (source, destination) = (&raw const (*raw).src, &raw const (*raw).dst);
-                sys::find_conversation_strat_xtd(raw, packet.number(), source, destination, sys::CONVERSATION_TCP, ports[0], ports[1], 0)
+                let [source, destination] = packet.raw_addresses();
+                sys::find_conversation_strat_xtd(packet.raw, packet.number(), source, destination, sys::CONVERSATION_TCP, ports[0], ports[1], 0)
             }),
             // SAFETY: the function only reads the packet, and asserts that its options are valid.
             since_4_4 => Conversation::new(unsafe {
-                let with_ports = sys::packet_info { srcport: ports[0], destport: ports[1], ..raw.read() };
+                let with_ports = sys::packet_info { srcport: ports[0], destport: ports[1], ..packet.raw.read() };
                 sys::find_conversation_strat(&with_ports, sys::CONVERSATION_TCP, 0)
             }),
-            _ => {
-                let _ = raw;
-                Conversation::with_ports(packet, ports)
-            }
+            _ => Conversation::with_ports(packet, ports),
         }
     }
 
     /// Begins a TCP conversation at this packet. Its first endpoint is the source, unless it `is_reversed`.
     pub(crate) fn begin(packet: PacketInfo<'p>, mut ports: [u32; 2], is_reversed: bool) -> Conversation<'p> {
+        let frame = packet.number();
+        let mut hosts = packet.raw_addresses();
+        if is_reversed {
+            hosts.reverse();
+            ports.reverse();
+        }
         // SAFETY: the function copies the addresses, and only asserts that its options are valid.
-        let raw = unsafe {
-            let mut hosts = [&raw const (*packet.raw).src, &raw const (*packet.raw).dst];
-            if is_reversed {
-                hosts.reverse();
-                ports.reverse();
-            }
-            sys::conversation_new(
-                packet.number(),
-                hosts[0],
-                hosts[1],
-                sys::CONVERSATION_TCP,
-                ports[0],
-                ports[1],
-                0,
-            )
-        };
+        let raw =
+            unsafe { sys::conversation_new(frame, hosts[0], hosts[1], sys::CONVERSATION_TCP, ports[0], ports[1], 0) };
         Conversation::new(raw).expect("epan creates a conversation")
     }
 

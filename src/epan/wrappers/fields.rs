@@ -257,14 +257,11 @@ fn field_info(field: &FieldDescription, value_strings: &mut ValueStringCache) ->
         type_: kind,
         display: display as c_int | as_text as c_int,
         strings,
-        bitmask: 0,
         blurb: filter.description.as_ptr(),
         // The other values belong to epan (HFILL in proto.h).
         id: -1,
-        parent: 0,
-        ref_type: sys::HF_REF_TYPE_NONE,
         same_name_prev_id: -1,
-        same_name_next: ptr::null_mut(),
+        ..Default::default()
     }
 }
 
@@ -328,10 +325,7 @@ fn leak_value_strings(names: ValueNames) -> *const c_void {
         });
         rest = &rest[name.len() + 1..];
     }
-    strings.push(sys::value_string {
-        value: 0,
-        strptr: ptr::null(),
-    });
+    strings.push(sys::value_string::default());
     strings.leak().as_ptr().cast()
 }
 

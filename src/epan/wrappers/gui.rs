@@ -207,17 +207,13 @@ pub(crate) fn apply_filter(_: &mut Turn, filter: &str) {
 
 /// Like [`apply_filter`], but Wireshark does that as soon as it is not busy.
 pub(crate) fn request_filter(_: &mut Turn, filter: &str) {
-    if let Some(sys::funnel_ops_t {
-        ops_id,
-        set_filter: Some(set),
-        apply_filter: Some(apply),
-        ..
-    }) = funnel()
+    if let Some(funnel) = funnel()
+        && let (Some(set), Some(apply)) = (funnel.set_filter, funnel.apply_filter)
     {
         // SAFETY: the function copies the text, and the GUI catches the exceptions of what it dissects.
         unsafe {
-            set(*ops_id, c_string(filter).as_ptr());
-            apply(*ops_id);
+            set(funnel.ops_id, c_string(filter).as_ptr());
+            apply(funnel.ops_id);
         }
     }
 }
@@ -232,27 +228,21 @@ pub(crate) fn go_to_frame(_: &mut Turn, frame: u32) {
 
 /// Passes all packets to the listeners of taps again. Wireshark refuses that while it is busy.
 pub(crate) fn retap(_: &mut Turn) {
-    if let Some(sys::funnel_ops_t {
-        ops_id,
-        retap_packets: Some(retap),
-        ..
-    }) = funnel()
+    if let Some(funnel) = funnel()
+        && let Some(retap) = funnel.retap_packets
     {
         // SAFETY: the GUI catches the exceptions of what it dissects.
-        unsafe { retap(*ops_id) };
+        unsafe { retap(funnel.ops_id) };
     }
 }
 
 /// Dissects all packets anew, as soon as Wireshark is not busy.
 pub(crate) fn redissect(_: &mut Turn) {
-    if let Some(sys::funnel_ops_t {
-        ops_id,
-        redissect_packets: Some(redissect),
-        ..
-    }) = funnel()
+    if let Some(funnel) = funnel()
+        && let Some(redissect) = funnel.redissect_packets
     {
         // SAFETY: the GUI catches the exceptions of what it dissects.
-        unsafe { redissect(*ops_id) };
+        unsafe { redissect(funnel.ops_id) };
     }
 }
 
@@ -311,18 +301,15 @@ pub(crate) fn ask<F: Fn(&mut Turn, &str) + Stateless>(
         });
     }
 
-    if let Some(sys::funnel_ops_t {
-        ops_id,
-        new_dialog: Some(open),
-        ..
-    }) = funnel()
+    if let Some(funnel) = funnel()
+        && let Some(open) = funnel.new_dialog
     {
         let suggestion = c_string(suggestion);
         let [mut labels, mut values] = [label, &suggestion].map(|text| [text.as_ptr(), ptr::null()]);
         // SAFETY: both lists end with null, and the dialog copies them.
         unsafe {
             open(
-                *ops_id,
+                funnel.ops_id,
                 title.as_ptr(),
                 labels.as_mut_ptr(),
                 values.as_mut_ptr(),

@@ -188,6 +188,12 @@ impl<'p> PacketInfo<'p> {
         unsafe { [Address::of((*self.raw).src), Address::of((*self.raw).dst)] }
     }
 
+    /// Those two, for the functions of epan.
+    pub(super) fn raw_addresses(self) -> [*const sys::address; 2] {
+        // SAFETY: the packet lives as long as its wrapper.
+        unsafe { [&raw const (*self.raw).src, &raw const (*self.raw).dst] }
+    }
+
     /// Those of the network layer, whatever a higher one says.
     pub(crate) fn network_addresses(self) -> [Address<'p>; 2] {
         // SAFETY: an address points into a buffer or into the pool of its packet.

@@ -10,17 +10,14 @@ use super::turn::{Stateless, Turn, enter};
 
 /// The version of the plugin in Wireshark's list of plugins.
 #[unsafe(no_mangle)]
-#[allow(non_upper_case_globals)]
 static plugin_version: [u8; env!("CARGO_PKG_VERSION").len() + 1] = c_array(concat!(env!("CARGO_PKG_VERSION"), "\0"));
 
 /// The major version of Wireshark that this plugin was built for.
 #[unsafe(no_mangle)]
-#[allow(non_upper_case_globals)]
 static plugin_want_major: c_int = sys::WIRESHARK_VERSION_MAJOR as c_int;
 
 /// The minor version of Wireshark that this plugin was built for. Other minor versions do not load it.
 #[unsafe(no_mangle)]
-#[allow(non_upper_case_globals)]
 static plugin_want_minor: c_int = sys::WIRESHARK_VERSION_MINOR as c_int;
 
 const fn c_array<const N: usize>(text: &str) -> [u8; N] {

@@ -41,22 +41,13 @@ pub(super) const fn step(kind: sys::kraft_step_kind, item: u32) -> sys::kraft_st
 }
 
 /// The packet on which steps are carried out, and their results.
+#[derive(Default)]
 pub(super) struct Target {
     /// Null if steps are only recorded.
     packet: *mut sys::packet_info,
     /// The item or buffer with each number.
     results: Vec<*mut c_void>,
     caught: sys::kraft_exception,
-}
-
-impl Default for Target {
-    fn default() -> Target {
-        Target {
-            packet: ptr::null_mut(),
-            results: Vec::new(),
-            caught: NOT_THROWN,
-        }
-    }
 }
 
 impl Target {
