@@ -1,6 +1,6 @@
 //! The results for consecutive frames that were read ahead, and the digests that prove them to be for what epan finds.
 
-use std::hash::BuildHasher;
+use std::hash::{BuildHasher, Hash};
 use std::net::IpAddr;
 use std::ops::Range;
 
@@ -79,6 +79,11 @@ pub(super) struct PredictedPayload {
 pub(super) struct Digest(u64);
 
 impl Digest {
+    #[inline]
+    fn of(parts: impl Hash) -> Digest {
+        Digest(FixedState::default().hash_one(parts))
+    }
+
     /// What the gates will get for a packet of the file.
     #[inline]
     pub(super) fn of_content(at: FrameRef, content: &PacketContent) -> Option<Digest> {
@@ -95,28 +100,21 @@ impl Digest {
 
     #[inline]
     pub(super) fn of_segment(at: FrameRef, ip: IpHeader, captured: &[u8], length: u32) -> Digest {
-        Digest(FixedState::default().hash_one((
-            at.frame,
-            at.time.0,
-            ip.source,
-            ip.destination,
-            ip.id,
-            length,
-            captured,
-        )))
+        let header = (ip.source, ip.destination, ip.id, length);
+        Digest::of((at.frame, at.time.0, header, captured))
     }
 
     pub(super) fn of_dns_message(at: FrameRef, hosts: [IpAddr; 2], captured: &[u8]) -> Digest {
-        Digest(FixedState::default().hash_one((at.frame, at.time.0, hosts, captured)))
+        Digest::of((at.frame, at.time.0, hosts, captured))
     }
 
     #[inline]
     pub(super) fn of_payload(sequence: Option<SeqRange>, captured: &[u8]) -> Digest {
-        Digest(FixedState::default().hash_one((sequence.map(|range| (range.start, range.end)), captured)))
+        Digest::of((sequence.map(|range| (range.start, range.end)), captured))
     }
 
     /// For a frame in which a second call follows. No frame is predicted to have that.
     pub(super) fn followed_by(self, next: Digest) -> Digest {
-        Digest(FixedState::default().hash_one((self.0, next.0)))
+        Digest::of((self.0, next.0))
     }
 }

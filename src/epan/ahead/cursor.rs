@@ -125,11 +125,8 @@ impl Cursor {
     /// Whether no frame after this one will be read ahead.
     #[inline]
     pub(super) fn is_done(&self, frame: u32) -> bool {
-        self.frame().is_none()
-            && self
-                .predictor
-                .as_ref()
-                .is_some_and(|predictor| predictor.last_frame <= frame)
+        let is_at_end = |predictor: &Predictor| predictor.last_frame <= frame;
+        self.frame().is_none() && self.predictor.as_deref().is_some_and(is_at_end)
     }
 
     /// Moves to the next frame, unless the current one was mispredicted.

@@ -96,12 +96,8 @@ impl FrameAnalysis<'_> {
             return true;
         }
         let state = self.plugin.analysis.state();
-        let Some(connection) = state
-            .connections
-            .streams
-            .get(tracked.stream)
-            .and_then(|stream| stream.connection)
-        else {
+        let stream = state.connections.streams.get(tracked.stream);
+        let Some(connection) = stream.and_then(|stream| stream.connection) else {
             return self.stays_with_others(segment, tracked);
         };
         if header.length == 0 {
@@ -110,11 +106,8 @@ impl FrameAnalysis<'_> {
         }
 
         let mut joined = Vec::new();
-        let Some((sender, payloads)) = self
-            .plugin
-            .flows
-            .predict(payload, self.frame.at.frame, state, &mut joined)
-        else {
+        let flows = &mut self.plugin.flows;
+        let Some((sender, payloads)) = flows.predict(payload, self.frame.at.frame, state, &mut joined) else {
             return false;
         };
         self.enter_frame();
@@ -128,11 +121,8 @@ impl FrameAnalysis<'_> {
     }
 
     /// Whether no gate and no heuristic of the plugin will take a segment of a stream without a connection.
-    fn stays_with_others(
-        &mut self,
-        WireSegment { header, payload, .. }: &WireSegment,
-        tracked: &TrackedSegment,
-    ) -> bool {
+    fn stays_with_others(&mut self, segment: &WireSegment, tracked: &TrackedSegment) -> bool {
+        let WireSegment { header, payload, .. } = segment;
         let Plugin {
             analysis, flows, tape, ..
         } = self.plugin;
@@ -208,11 +198,8 @@ impl FrameAnalysis<'_> {
 
     fn add_dns_message(&mut self, InnerPayload { ip, captured, .. }: InnerPayload) {
         if self.demand.reads_dns {
-            catch_panic(|| {
-                self.plugin
-                    .analysis
-                    .on_dns_message(captured, Some([ip.source, ip.destination]), self.frame.at);
-            });
+            let hosts = Some([ip.source, ip.destination]);
+            catch_panic(|| self.plugin.analysis.on_dns_message(captured, hosts, self.frame.at));
         }
     }
 
@@ -223,16 +210,11 @@ impl FrameAnalysis<'_> {
         let has_findings = !analysis.engine().log.items_in(at.frame).is_empty();
         if has_findings {
             self.frame.findings = Some(self.chunk.script.len());
+            let Demand { needs, registry, .. } = self.demand;
             self.chunk.script.record(|painting| {
-                paint_frame(
-                    painting,
-                    at.frame,
-                    self.demand.needs.whole_tree,
-                    &self.demand.registry,
-                    |packet| {
-                        catch_panic(|| paint_connection(packet, analysis, frames));
-                    },
-                );
+                paint_frame(painting, at.frame, needs.whole_tree, registry, |packet| {
+                    catch_panic(|| paint_connection(packet, analysis, frames));
+                });
             });
         }
         self.frame.is_counted = self.pdus > 0 || has_findings || analysis.engine().has_failure_in(at.frame);

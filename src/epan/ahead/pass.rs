@@ -39,16 +39,10 @@ pub(crate) fn on_segment(call: &mut Call, ip: IpHeader) -> Option<Hint> {
             return LEFT_OVER.get(&call.turn).remove(&call.packet.number());
         };
         let (hides_tree, bytes) = (cursor.hides_tree, call.bytes);
-        let frame = cursor.see(Digest::of_segment(
-            number_and_time(call.packet),
-            ip,
-            bytes.captured(),
-            bytes.length(),
-        ))?;
-        (
-            frame.hint,
-            hides_tree && frame.is_simple && frame.progress == Progress::Whole,
-        )
+        let at = number_and_time(call.packet);
+        let frame = cursor.see(Digest::of_segment(at, ip, bytes.captured(), bytes.length()))?;
+        let is_simple = frame.is_simple && frame.progress == Progress::Whole;
+        (frame.hint, hides_tree && is_simple)
     };
     if hides_tree {
         call.hide_tree();
@@ -59,11 +53,8 @@ pub(crate) fn on_segment(call: &mut Call, ip: IpHeader) -> Option<Hint> {
 /// For the gate of DNS.
 pub(crate) fn on_dns_message(call: &Call, hosts: [IpAddr; 2]) {
     if let Some(cursor) = &mut *CURSOR.get(&call.turn) {
-        cursor.see(Digest::of_dns_message(
-            number_and_time(call.packet),
-            hosts,
-            call.bytes.captured(),
-        ));
+        let at = number_and_time(call.packet);
+        cursor.see(Digest::of_dns_message(at, hosts, call.bytes.captured()));
     }
 }
 

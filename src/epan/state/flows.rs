@@ -274,17 +274,12 @@ fn hash_of(stream: &TcpStream) -> u64 {
 }
 
 /// Whether TCP treats a payload like any other. One byte may be a probe, and the dissector of a rare option may throw.
-fn is_ordinary(
-    WireSegment {
-        header,
-        options,
-        payload,
-    }: &WireSegment,
-) -> bool {
+fn is_ordinary(segment: &WireSegment) -> bool {
+    let WireSegment { header, payload, .. } = segment;
     header.length > 1
         && payload.captured.len() == payload.length as usize
         && header.source != header.destination
-        && TcpOptionsIterator::from_slice(options).all(|option| option.is_ok())
+        && TcpOptionsIterator::from_slice(segment.options).all(|option| option.is_ok())
 }
 
 /// Whether the heuristics keep a payload for the next one, or Wireshark may pass the later ones to the dissector of another port,

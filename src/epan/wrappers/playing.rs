@@ -38,15 +38,9 @@ impl Painting<'_> {
         let severity = buffers.paint(Some(call.packet), paint);
         let steps = buffers.steps.get_mut();
         steps.run();
+        let queued = buffers.queued.get_mut();
         // SAFETY: all steps have run.
-        unsafe {
-            finish(
-                &steps.target,
-                call.packet,
-                earlier.zip(severity),
-                buffers.queued.get_mut(),
-            )
-        }
+        unsafe { finish(&steps.target, call.packet, earlier.zip(severity), queued) }
     }
 }
 
@@ -165,11 +159,10 @@ fn column_severity(packet: PacketInfo) -> SeverityLevel {
     // SAFETY: the packet has columns, and the text is null or ends with NUL.
     unsafe {
         let text = sys::col_get_text((*packet.raw).cinfo, sys::COL_EXPERT as c_int);
-        SeverityLevel(if text.is_null() {
-            0
-        } else {
-            sys::str_to_val(text, sys::kraft_severity_names(), 0) as c_int
-        })
+        if text.is_null() {
+            return SeverityLevel::default();
+        }
+        SeverityLevel(sys::str_to_val(text, sys::kraft_severity_names(), 0) as c_int)
     }
 }
 
