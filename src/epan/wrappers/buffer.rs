@@ -85,12 +85,8 @@ impl<'p> Buffer<'p> {
         let length = length.min(i32::MAX as u32);
         // SAFETY: the copy has that many bytes, and lives as long as the packet.
         unsafe {
-            Buffer::new(sys::tvb_new_child_real_data(
-                self.raw,
-                copy,
-                captured.len() as _,
-                length as _,
-            ))
+            let child = sys::tvb_new_child_real_data(self.raw, copy, captured.len() as _, length as _);
+            Buffer::new(child)
         }
     }
 

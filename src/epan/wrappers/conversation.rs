@@ -103,14 +103,9 @@ impl<'p> Conversation<'p> {
     }
 
     pub(crate) fn set_index(self, index: usize) {
+        let data = ptr::without_provenance_mut(index + 1);
         // SAFETY: the function only throws for null, and epan never reads through the pointer.
-        unsafe {
-            sys::conversation_add_proto_data(
-                self.0.as_ptr(),
-                Protocol::own().0,
-                ptr::without_provenance_mut(index + 1),
-            );
-        };
+        unsafe { sys::conversation_add_proto_data(self.0.as_ptr(), Protocol::own().0, data) };
     }
 
     /// What TCP knows of the conversation, if anything.

@@ -57,12 +57,8 @@ impl RegisteredExpert {
 
     /// Registers expert items, and returns them in the same order.
     pub(crate) fn register(infos: &[&ExpertInfo]) -> Result<Vec<RegisteredExpert>, Exception> {
-        register(
-            infos
-                .iter()
-                .map(|info| register_info(info, leak(info.summary)))
-                .collect(),
-        )
+        let items = infos.iter().map(|info| register_info(info, leak(info.summary)));
+        register(items.collect())
     }
 
     /// The identifier that epan's functions need.

@@ -357,16 +357,9 @@ impl Menu {
         }
 
         if let Some(add) = functions().add_entry {
+            let action = Box::into_raw(Box::new(action)).cast();
             // SAFETY: all is leaked.
-            unsafe {
-                add(
-                    self.0,
-                    leak(label),
-                    leak(tooltip),
-                    Some(choose::<F>),
-                    Box::into_raw(Box::new(action)).cast(),
-                );
-            };
+            unsafe { add(self.0, leak(label), leak(tooltip), Some(choose::<F>), action) };
         }
     }
 }

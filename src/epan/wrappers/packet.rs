@@ -1,7 +1,7 @@
 //! What epan knows about the packet that it dissects: its `packet_info`, and its tree.
 
 use std::cell::Cell;
-use std::ffi::{CStr, c_int, c_void};
+use std::ffi::{CStr, c_int};
 use std::marker::PhantomData;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -11,7 +11,7 @@ use kraft_protocol::util::{TimeDelta, Timestamp};
 
 use super::protocol::Protocol;
 use super::sys;
-use super::text::{borrow, is_set, to_nanos};
+use super::text::{borrow, c_string, is_set, to_nanos};
 
 /// An address of any network layer. Addresses are ordered as in epan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -422,15 +422,10 @@ impl<T: Copy> PacketSlot<T> {
     /// Stores a value, which hides any earlier one.
     pub(crate) fn insert<'p>(&'static self, packet: PacketInfo<'p>, value: T) -> &'p Cell<T> {
         let data = packet.copy_to_pool(&[value]);
+        let own = Protocol::own().0;
         // SAFETY: the data lives as long as the packet, and a cell has the layout of its value.
         unsafe {
-            sys::p_add_proto_data(
-                (*packet.raw).pool,
-                packet.raw,
-                Protocol::own().0,
-                self.key(),
-                data.cast::<c_void>(),
-            );
+            sys::p_add_proto_data((*packet.raw).pool, packet.raw, own, self.key(), data.cast());
             &*data.cast()
         }
     }
@@ -450,10 +445,8 @@ impl TextSlot {
     }
 
     pub(crate) fn set(&'static self, packet: PacketInfo, text: &str) {
-        self.0.insert(
-            packet,
-            packet.copy_to_pool(super::text::c_string(text).as_bytes_with_nul()),
-        );
+        let copy = packet.copy_to_pool(c_string(text).as_bytes_with_nul());
+        self.0.insert(packet, copy);
     }
 }
 

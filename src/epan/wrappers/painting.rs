@@ -163,14 +163,10 @@ impl<'p> Item<'p> {
     #[inline]
     fn new_child(self, kind: sys::kraft_step_kind, id: c_int, range: ByteRange) -> (sys::kraft_step, Item<'p>) {
         let node = self.painting.buffers.steps.borrow_mut().new_number();
-        (
-            sys::kraft_step {
-                id,
-                result: node,
-                ..self.step_at(kind, range)
-            },
-            Item { node, ..self },
-        )
+        let mut step = self.step_at(kind, range);
+        step.id = id;
+        step.result = node;
+        (step, Item { node, ..self })
     }
 
     /// Adds a child with a field of any dissector.
@@ -327,11 +323,8 @@ impl<'p> Item<'p> {
     pub(crate) fn queue(self, dissector: Dissector, range: ByteRange) {
         let (step, subset) = self.new_child(sys::KRAFT_TAKE_SUBSET, 0, range);
         self.painting.push(step);
-        self.painting
-            .buffers
-            .queued
-            .borrow_mut()
-            .push((dissector, subset.node, self.node));
+        let mut queued = self.painting.buffers.queued.borrow_mut();
+        queued.push((dissector, subset.node, self.node));
     }
 }
 
@@ -358,27 +351,17 @@ unsafe fn move_to_masked_copy(
     // SAFETY: as the caller promises. The copy is in the pool of the packet, and nothing else refers to it during this call.
     unsafe {
         let source = sys::tvb_get_ds_tvb(tvb);
-        let known = LAST_COPY
-            .get(packet)
-            .map(Cell::get)
-            .filter(|last| last.source == source);
-        let SourceCopy { copy, bytes, .. } = known.unwrap_or_else(|| {
-            let original = Buffer::new(source);
-            let len = original.captured().len();
-            let bytes = packet.copy_to_pool(original.captured());
-            let copy = sys::tvb_new_child_real_data(source, bytes, len as _, original.length() as _);
-            sys::add_new_data_source(packet.raw, copy, c"Without secrets".as_ptr());
-            LAST_COPY
-                .insert(
-                    packet,
-                    SourceCopy {
-                        source,
-                        copy,
-                        bytes: std::ptr::slice_from_raw_parts_mut(bytes, len),
-                    },
-                )
-                .get()
-        });
+        let SourceCopy { copy, bytes, .. } = match LAST_COPY.get(packet).map(Cell::get) {
+            Some(last) if last.source == source => last,
+            _ => {
+                let original = Buffer::new(source);
+                let len = original.captured().len();
+                let bytes = std::ptr::slice_from_raw_parts_mut(packet.copy_to_pool(original.captured()), len);
+                let copy = sys::tvb_new_child_real_data(source, bytes.cast(), len as _, original.length() as _);
+                sys::add_new_data_source(packet.raw, copy, c"Without secrets".as_ptr());
+                LAST_COPY.insert(packet, SourceCopy { source, copy, bytes }).get()
+            }
+        };
         let start = sys::tvb_raw_offset(tvb) as usize;
         for range in ranges {
             (&mut *bytes)[start + range.at as usize..][..range.len as usize].fill(FILLER);

@@ -114,15 +114,9 @@ fn report(function: unsafe extern "C" fn(*const std::ffi::c_char, ...), message:
 
 /// Adds a line to Wireshark's log, at the level `info`.
 pub(crate) fn log(domain: &CStr, message: &str) {
+    let text = c_string(message);
     // SAFETY: the format takes one text.
-    unsafe {
-        sys::ws_log(
-            domain.as_ptr(),
-            sys::LOG_LEVEL_INFO,
-            c"%s".as_ptr(),
-            c_string(message).as_ptr(),
-        );
-    };
+    unsafe { sys::ws_log(domain.as_ptr(), sys::LOG_LEVEL_INFO, c"%s".as_ptr(), text.as_ptr()) };
 }
 
 /// Writes what tshark has printed so far, so that a line from Rust does not land in the middle of one of its lines.

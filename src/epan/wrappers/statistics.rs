@@ -20,17 +20,11 @@ impl StatisticsTree {
     pub(crate) fn count(&mut self, path: &[impl AsRef<str>], increment: i32) {
         let mut parent: c_int = 0;
         for name in path {
+            let name = c_string(name.as_ref());
             // All rows are created as possible parents: epan would search for other rows by name in the whole tree.
             // SAFETY: the parent is the root or a row of this tree, and epan copies the name.
             parent = unsafe {
-                sys::stats_tree_manip_node_int(
-                    sys::MN_INCREASE,
-                    self.0,
-                    c_string(name.as_ref()).as_ptr(),
-                    parent,
-                    true.into(),
-                    increment,
-                )
+                sys::stats_tree_manip_node_int(sys::MN_INCREASE, self.0, name.as_ptr(), parent, true.into(), increment)
             };
         }
     }
@@ -151,12 +145,8 @@ unsafe extern "C" fn add_times<T: Copy, R: Fn(T) -> [Option<(u8, TimeDelta)>; TA
         for (table, entry) in tables.into_iter().zip(times) {
             let Some((row, time)) = entry else { continue };
             // epan measures from a given start to the time of the packet.
-            sys::add_srt_table_data(
-                table,
-                row.into(),
-                &to_nstime(PacketInfo::new(packet).time().0 - time.0),
-                packet,
-            );
+            let start = to_nstime(PacketInfo::new(packet).time().0 - time.0);
+            sys::add_srt_table_data(table, row.into(), &start, packet);
         }
         times.iter().any(Option::is_some)
     }))

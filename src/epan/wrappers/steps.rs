@@ -82,17 +82,9 @@ impl Target {
         self.make_room(numbers);
         if self.caught.code == 0 && !steps.is_empty() {
             let (data, results) = (data.as_ptr().cast(), self.results.as_mut_ptr());
+            let caught = &raw mut self.caught;
             // SAFETY: as the caller promises.
-            unsafe {
-                sys::kraft_run_steps(
-                    steps.as_ptr(),
-                    steps.len(),
-                    data,
-                    results,
-                    self.packet,
-                    &raw mut self.caught,
-                );
-            };
+            unsafe { sys::kraft_run_steps(steps.as_ptr(), steps.len(), data, results, self.packet, caught) };
         }
     }
 

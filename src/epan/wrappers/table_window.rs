@@ -105,12 +105,8 @@ impl TableWindow {
                 }
                 let texts = rows.get(row as usize).map_or(&[][..], Vec::as_slice);
                 for column in 0..self.column_count {
-                    set_cell(
-                        section,
-                        row,
-                        column,
-                        texts.get(column as usize).map_or("", String::as_str),
-                    );
+                    let text = texts.get(column as usize).map_or("", String::as_str);
+                    set_cell(section, row, column, text);
                 }
             }
             (*section).num_elements = rows.len() as c_uint;
