@@ -32,11 +32,10 @@ async fn dissect_row(call: &mut Call<'_>) -> Outcome {
             ordinal: 0,
             captured_length: bytes.captured_length(),
         };
-        if with_plugin(&call.turn, |plugin| {
+        let painted = with_plugin(&call.turn, |plugin| {
             decode_and_paint(packet, bytes, frame, is_first_pass, plugin);
-        })
-        .is_none()
-        {
+        });
+        if painted.is_none() {
             paint::paint_failure(packet);
         }
     })?;

@@ -2,7 +2,6 @@
 
 use kraft_analysis::Pass;
 use kraft_net::Segment;
-use kraft_protocol::util::FrameRef;
 
 use super::bytes::{is_one_pdu, segment_of};
 use super::connections::connection_of_payload;
@@ -164,11 +163,8 @@ fn on_first_segment(call: &Call, needs: &Needs) {
 /// Later passes use what the first one has recorded. Returns `None` if nothing is to be shown before the next segment is added.
 #[inline]
 fn split_segment(reader: &SegmentReader, segment: &Segment, caller: &Caller, plugin: &mut Plugin) -> Option<Split> {
-    let SegmentReader {
-        connection,
-        frame: FrameRef { frame, .. },
-        ..
-    } = *reader;
+    let connection = reader.connection;
+    let frame = reader.frame.frame;
     let pass = reader.next_pass();
     let sender = reader.sender_of(segment.captured, pass, plugin);
     if pass == Pass::First && caller.is_decrypted {
@@ -176,12 +172,10 @@ fn split_segment(reader: &SegmentReader, segment: &Segment, caller: &Caller, plu
     }
     let stray = match pass {
         Pass::First => plugin.record_segment(connection, sender, frame, segment)?,
-        Pass::Again(Some(id)) => plugin
-            .analysis
-            .state()
-            .capture
-            .pdus
-            .stray_bytes(id, frame, segment.length),
+        Pass::Again(Some(id)) => {
+            let pdus = &plugin.analysis.state().capture.pdus;
+            pdus.stray_bytes(id, frame, segment.length)
+        }
         Pass::Again(None) => 0,
     };
     let snap = &plugin.analysis.state().capture.snap;

@@ -118,13 +118,11 @@ pub(super) fn keep_joined(call: &Call, joined: Buffer) {
     }
     let turn = &call.turn;
     let fragment_length = joined.captured().len() - call.bytes.captured().len();
-    JOINED.get(turn).insert(
-        frame_of(turn, call.packet),
-        JoinedSegment {
-            bytes: joined.captured().into(),
-            fragment_length,
-        },
-    );
+    let kept = JoinedSegment {
+        bytes: joined.captured().into(),
+        fragment_length,
+    };
+    JOINED.get(turn).insert(frame_of(turn, call.packet), kept);
     let connection = sender_of(turn, call.packet).connection;
     with_plugin(turn, |plugin| {
         plugin.analysis.on_joined_start(connection, joined.length());

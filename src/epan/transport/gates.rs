@@ -56,13 +56,14 @@ pub(super) fn register() -> Result<(), Exception> {
 
 /// The ports of one owner share a gate.
 fn register_ephemeral_gates() -> Result<(), Exception> {
-    let entries = tcp_ports()
-        .entries()
-        .into_iter()
-        .filter(|entry| EPHEMERAL_PORTS.contains(&entry.number));
-    let owners: Vec<(u32, Dissector)> = entries
-        .filter_map(|entry| Some((entry.number, entry.initial?)))
-        .collect();
+    let mut owners = Vec::new();
+    for entry in tcp_ports().entries() {
+        if EPHEMERAL_PORTS.contains(&entry.number)
+            && let Some(owner) = entry.initial
+        {
+            owners.push((entry.number, owner));
+        }
+    }
     OWNERS.get_or_init(|| owners.iter().copied().collect());
 
     let function = DissectorFunction::new(dissect_ephemeral_port);
@@ -120,11 +121,8 @@ async fn dissect_controller_port(call: &mut Call<'_>) -> Outcome {
 async fn dissect_broker_port(call: &mut Call<'_>) -> Outcome {
     call.packet.pass_on_reassembly();
     if protocol::is_enabled() {
-        return dissect_by_port(
-            call,
-            Some(call.packet.matched_number() as u16).filter(|port| *port != 0),
-        )
-        .await;
+        let port = call.packet.matched_number() as u16;
+        return dissect_by_port(call, (port != 0).then_some(port)).await;
     }
     match BUILTIN.get() {
         Some(builtin) => Ok(call.pass_to(*builtin).await),

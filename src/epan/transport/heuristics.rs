@@ -116,10 +116,8 @@ async fn recognize_in_tcp(call: &mut Call<'_>) -> Outcome {
     let has_pdus = !call.packet.is_first_pass() && {
         let frame = frame_of(&call.turn, call.packet);
         with_plugin(&call.turn, |plugin| {
-            plugin.analysis.state().capture.pdus.first_of_frame(frame)
-        })
-        .flatten()
-        .is_some()
+            plugin.analysis.state().capture.pdus.first_of_frame(frame).is_some()
+        }) == Some(true)
     };
     if !has_pdus && !is_recognized(call, &call.caller()) {
         return DECLINED;

@@ -122,13 +122,9 @@ pub(super) fn claim_ports(turn: &Turn) {
     let port_gate = *PORT_GATE.get();
     let ports = with_plugin(turn, |plugin| {
         let ports = &plugin.analysis.state().capture.ports;
-        Vec::from_iter(
-            (1..=u16::MAX)
-                .filter(|port| ports.is_tls_only_port(*port))
-                .map(u32::from),
-        )
+        Vec::from_iter((1..=u16::MAX).filter(|port| ports.is_tls_only_port(*port)))
     });
-    for port in ports.unwrap_or_default() {
+    for port in ports.into_iter().flatten().map(u32::from) {
         let owner = tcp_ports().get(port);
         if owner != Some(port_gate) && owner == tcp_ports().get_default(port) {
             OWNERS.get(turn).extend(owner.map(|owner| (port, owner)));

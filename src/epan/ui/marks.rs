@@ -54,13 +54,8 @@ fn compute(turn: &mut Turn) -> bool {
     });
     STATE.get(turn).has_entries = Some(has_entries == Some(true));
     if has_entries.is_none() {
-        warn(
-            turn,
-            &format!(
-                "Kafka problems are not marked on their packets. {}.",
-                INTERNAL_ERROR.summary
-            ),
-        );
+        let bug = INTERNAL_ERROR.summary;
+        warn(turn, &format!("Kafka problems are not marked on their packets. {bug}."));
     }
     has_entries == Some(true)
 }

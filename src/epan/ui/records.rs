@@ -92,11 +92,8 @@ fn check_capture(turn: &Turn) -> Result<String, String> {
     if file.is_temporary() {
         return Ok("a live capture".to_owned());
     }
-    Ok(Path::new(&file.path())
-        .file_name()
-        .unwrap_or_default()
-        .display()
-        .to_string())
+    let path = PathBuf::from(file.path());
+    Ok(path.file_name().unwrap_or_default().display().to_string())
 }
 
 fn write_file(turn: &mut Turn, path: &Path, source: String) -> Result<Vec<NotRead>, String> {

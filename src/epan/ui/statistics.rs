@@ -72,19 +72,14 @@ pub(crate) fn feed_follower<'p>(turn: &Turn, packet: PacketInfo<'p>, bytes: Buff
         return;
     }
     let lines = with_plugin(turn, |plugin| {
+        let annotated = plugin.analysis.annotate(plugin.dissection.as_ref()?, pdu, &plugin.tape);
         let mut lines = String::new();
-        write_transcript(
-            &plugin.analysis.annotate(plugin.dissection.as_ref()?, pdu, &plugin.tape),
-            &mut lines,
-        );
+        write_transcript(&annotated, &mut lines);
         Some(lines)
     });
     let lines = lines.flatten();
-    FOLLOW_TAP.get().queue(
-        packet,
-        bytes,
-        lines.as_deref().unwrap_or("Message on which the plugin failed\n"),
-    );
+    let text = lines.as_deref().unwrap_or("Message on which the plugin failed\n");
+    FOLLOW_TAP.get().queue(packet, bytes, text);
 }
 
 impl CountedMessage {
@@ -93,14 +88,8 @@ impl CountedMessage {
         let dissection = plugin.dissection.as_ref()?;
         // epan's counters cannot be taken back, and nothing tells them that the capture ends. So a PDU that is only
         // suspected to be a copy counts, as it does for the filter `not kraft.copy`.
-        if plugin
-            .analysis
-            .state()
-            .connections
-            .copies
-            .status(dissection.id?)
-            .is_copy()
-        {
+        let copies = &plugin.analysis.state().connections.copies;
+        if copies.status(dissection.id?).is_copy() {
             return None;
         }
         let timing = plugin.analysis.timing_of(dissection).unwrap_or_default();

@@ -52,13 +52,11 @@ pub(super) fn sections() -> Vec<(TapId, TableSection)> {
     for index in [EVENTS_TAP].into_iter().chain(0..EVENTS_TAP) {
         for (position, section) in empty_sections(index).into_iter().enumerate() {
             if sections.iter().all(|(_, other)| other.name != section.name) {
-                sections.push((
-                    TapId {
-                        index,
-                        section: Some(position),
-                    },
-                    section,
-                ));
+                let id = TapId {
+                    index,
+                    section: Some(position),
+                };
+                sections.push((id, section));
             }
         }
     }

@@ -106,10 +106,8 @@ fn show_report(turn: &Turn, status: Option<&str>) {
     } = *STATE.get(turn);
     let placeholder = || paragraph(if has_capture { READING } else { NO_CAPTURE }, is_rich);
     let report = report_text(turn, is_rich).unwrap_or_else(placeholder);
-    set_text(
-        turn,
-        status.map(|line| paragraph(line, is_rich)).unwrap_or_default() + &report,
-    );
+    let status = status.map(|line| paragraph(line, is_rich));
+    set_text(turn, status.unwrap_or_default() + &report);
 }
 
 // --- Frames ---
@@ -276,11 +274,11 @@ fn toggle_mask(turn: &mut Turn) {
 }
 
 fn copy(turn: &mut Turn) {
-    let report = report_text(turn, false).inspect(|report| gui::copy_to_clipboard(report));
-    show_report(
-        turn,
-        Some(report.map_or("There is no report to copy.", |_| "Copied to the clipboard.")),
-    );
+    let Some(report) = report_text(turn, false) else {
+        return show_report(turn, Some("There is no report to copy."));
+    };
+    gui::copy_to_clipboard(&report);
+    show_report(turn, Some("Copied to the clipboard."));
 }
 
 /// Saves the report as HTML in a new file, or returns the message that says why it cannot.
@@ -294,23 +292,20 @@ fn save_page(turn: &Turn, path: &str) -> Result<(), String> {
 
 fn ask_for_path(turn: &mut Turn) {
     let path = page::unused_path(&env::home_dir().unwrap_or_default());
-    gui::ask(
-        turn,
-        c"Save the report as HTML",
-        c"File",
-        &path.to_string_lossy(),
-        |turn, path| {
-            let status = match save_page(turn, path) {
-                Ok(()) if STATE.get(turn).content.is_masked => format!("Saved {path}, with masked names."),
-                Ok(()) => format!("Saved {path}. It has the real names: to replace them, click Mask first."),
-                Err(message) => message,
-            };
-            match TextWindow::get(turn) {
-                Some(_) => show_report(turn, Some(&status)),
-                None => warn(turn, &status),
-            }
-        },
-    );
+    let suggestion = path.to_string_lossy();
+    gui::ask(turn, c"Save the report as HTML", c"File", &suggestion, save_as);
+}
+
+fn save_as(turn: &mut Turn, path: &str) {
+    let status = match save_page(turn, path) {
+        Ok(()) if STATE.get(turn).content.is_masked => format!("Saved {path}, with masked names."),
+        Ok(()) => format!("Saved {path}. It has the real names: to replace them, click Mask first."),
+        Err(message) => message,
+    };
+    match TextWindow::get(turn) {
+        Some(_) => show_report(turn, Some(&status)),
+        None => warn(turn, &status),
+    }
 }
 
 // --- The entries of the menu ---
