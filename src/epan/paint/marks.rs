@@ -9,7 +9,6 @@ use std::fmt::Write;
 use kraft_analysis::Analysis;
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::{FilterValue, generated};
-use kraft_protocol::util::text::truncate_utf8;
 use kraft_report::{EventMark, Mark, MarkKind, MarkedFrame, Marks, sanitize};
 
 use super::generated::GeneratedItems;
@@ -156,7 +155,7 @@ fn severity_of_rule(rule: &str, frame: u32, analysis: &Analysis, registry: &Regi
 fn label(mut text: String) -> String {
     /// The room for what epan puts before the text: `Expert Info (Warning/Sequence): `.
     const PREFIX_LEN: usize = 40;
-    let kept = truncate_utf8(text.as_bytes(), MAX_LABEL_LEN - PREFIX_LEN).len();
+    let kept = text.floor_char_boundary(MAX_LABEL_LEN - PREFIX_LEN);
     if kept < text.len() {
         text.replace_range(kept.., "...");
     }

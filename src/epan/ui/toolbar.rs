@@ -1,6 +1,5 @@
 //! The toolbar *Kafka*, which applies the filter for a client, a group, a topic or a broker.
 
-use kraft_protocol::util::text::truncate_utf8;
 use kraft_report::Choice;
 
 use crate::epan::state::session::with_plugin;
@@ -56,7 +55,7 @@ pub(crate) fn update(turn: &mut Turn) {
 }
 
 fn label_and_filter(Choice { mut label, filter }: Choice) -> [String; 2] {
-    let kept = truncate_utf8(label.as_bytes(), MAX_LABEL_LEN).len();
+    let kept = label.floor_char_boundary(MAX_LABEL_LEN);
     if kept < label.len() {
         label.replace_range(kept.., "...");
     }
