@@ -35,6 +35,10 @@ impl<K: Eq + Hash, V, const CAPACITY: usize, P: Default> Default for BoundedMap<
 impl<K: Copy + Eq + Hash, V, const CAPACITY: usize, P: EvictionPolicy<K, V>> BoundedMap<K, V, CAPACITY, P> {
     /// Returns the value of `key`. Reading does not protect an entry from eviction.
     pub fn get(&self, key: &K) -> Option<&V> {
+        // The library would hash the key first, and many maps stay empty.
+        if self.entries.is_empty() {
+            return None;
+        }
         self.entries.get(key)
     }
 
@@ -94,6 +98,9 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize, P: EvictionPolicy<K, V>> Bou
 
     /// Removes `key` and returns its value. A removal does not count as an eviction.
     pub fn remove(&mut self, key: &K) -> Option<V> {
+        if self.entries.is_empty() {
+            return None;
+        }
         self.entries.remove(key)
     }
 
