@@ -605,6 +605,25 @@ class Window(unittest.TestCase):
         self.copied("kraft.analyze")
         self.quit("long.pcap")
 
+    def test_a_file_with_ignored_packets_or_shifted_times_is_not_read_ahead(self):
+        (self.home / "long.pcap").write_bytes(long_capture(exchanges=2000))
+        self.launch_with_log("-r", "long.pcap")
+        self.until("the end of the load", self.loads)
+
+        def passes_after_toggling_ignore():
+            """Ignoring a packet, or taking that back, makes Wireshark dissect all packets again."""
+            self.press("long.pcap", "ctrl+d")
+            self.open_diagnosis("long.pcap")
+            self.copied(TWO_BROKERS)
+            self.press(TITLE, "Escape")
+            return len(self.loads())
+
+        self.select("long.pcap", 1)
+        self.assertEqual([passes_after_toggling_ignore(), passes_after_toggling_ignore()], [1, 2])
+        self.press("long.pcap", "ctrl+shift+t")
+        self.press("Time Shift", "Tab", "1", "Return", "Escape")
+        self.assertEqual([passes_after_toggling_ignore(), passes_after_toggling_ignore()], [2, 2])
+
     def test_a_live_capture_goes_on_after_a_redissection_that_was_read_ahead(self):
         capture = long_capture(exchanges=20_000)
         pipe = self.enterContext(open(self.home / "live", "r+b", buffering=0))
