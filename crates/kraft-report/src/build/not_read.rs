@@ -556,7 +556,9 @@ impl NotReadList<'_> {
             let how = match self.state.capture.coverage.frontend {
                 Frontend::CommandLine => format!("kraftshark --port {port}, or tshark -d tcp.port=={port},kraft"),
                 // Decode As would make it a port of controllers.
-                Frontend::Gui => format!("add {port} to the preference kraft.broker_ports"),
+                Frontend::Gui => {
+                    format!("add {port} to Further broker ports in Edit > Preferences > Protocols > KRaft")
+                }
             };
             remedy += &format!(". To decode all traffic of this server: {how}");
         }
