@@ -1,7 +1,7 @@
 //! Decodes the bytes of a PDU, with what the state knows about its conversation.
 
 use kraft_net::{PduKind, detect_foreign_protocol};
-use kraft_protocol::bytes::{ByteReader, Fault, FieldValue, StopReason, StructView, Tape, TapeEvent};
+use kraft_protocol::bytes::{ByteReader, Fault, StopReason, StructView, Tape};
 use kraft_protocol::decode::{
     AssignedOffset, ChunkStart, DecodeContext, EchoedSecrets, add_undecoded, decode_header_and_body, decode_size_prefix,
 };
@@ -33,6 +33,7 @@ pub(crate) fn decode_pdu(dissection: &mut Dissection, pdu: &Pdu, pass: Pass, sta
                 names: Some(&state.names),
                 chunk,
                 may_contain_secrets,
+                may_be_other_api: dissection.is_in_place_of_token,
                 assigned_offsets: &assigned_offsets,
                 forwarded_api: dissection
                     .request
@@ -65,26 +66,9 @@ pub(crate) fn decode_pdu(dissection: &mut Dissection, pdu: &Pdu, pass: Pass, sta
         add_undecoded(&mut reader, tape, may_contain_secrets, pdu.wanted_records);
     }
 
-    if dissection.is_in_place_of_token {
-        hide_token(tape, pdu.captured);
-    }
     let api = dissection.api.and_then(|api| schema::api(api.key));
     if api.is_some_and(|api| api.request.secret) {
         hide_echoed_secrets(dissection, pdu, pass, &mut state.connections.echoes, tape);
-    }
-}
-
-/// Hides a SASL token that happens to fit a string of another API. Control characters separate its parts, and no name has any.
-#[cold]
-fn hide_token(tape: &mut Tape, captured: &[u8]) {
-    for position in 0..tape.len() {
-        if let TapeEvent::Leaf { at, len, value, .. } = tape.events()[position]
-            && let FieldValue::Text { prefix } = value
-            && let Some(text) = captured.get(at as usize + usize::from(prefix)..(at + len) as usize)
-            && text.iter().any(u8::is_ascii_control)
-        {
-            tape.hide(position);
-        }
     }
 }
 

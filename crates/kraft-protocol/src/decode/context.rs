@@ -36,6 +36,8 @@ pub struct DecodeContext<'n> {
     pub undecoded_api: Option<ApiVersion>,
     /// Whether bytes that cannot be decoded may be secret. Always the case in a message with secret fields.
     pub may_contain_secrets: bool,
+    /// Whether the bytes may be those of another API than the header says, even if they fit.
+    pub may_be_other_api: bool,
 }
 
 impl Default for DecodeContext<'_> {
@@ -51,6 +53,7 @@ impl Default for DecodeContext<'_> {
             forwarded: None,
             undecoded_api: None,
             may_contain_secrets: false,
+            may_be_other_api: false,
         }
     }
 }

@@ -79,7 +79,7 @@ pub fn decode_with_context(
         }
         // A header has no length of its own, so there is no way to tell whether it is intact.
         let may_be_damaged = result.is_err() || reader.remaining() > 0 || header::is_framing(message.id);
-        if may_be_damaged {
+        if may_be_damaged || context.may_be_other_api {
             secrets::hide_overlong_strings(tape, first_event, message, reader.captured());
         }
     }
