@@ -193,6 +193,9 @@ impl State {
     }
 
     fn missing_retry(&self, record: &TrackedRecord) -> MissingRetry {
+        if record.has_equal_lookalike() {
+            return MissingRetry::Possible;
+        }
         let last = record.last();
         let sent = &last.batch;
         let failed_in = last.last_message();

@@ -80,6 +80,12 @@ impl SendAttempt {
         self.sequence().is_some() && self.sequence() == other.sequence() && self.batch.target == other.batch.target
     }
 
+    /// Whether the next records may get its sequence number, as they do after an error that no producer retries.
+    pub(crate) fn frees_sequence(&self) -> bool {
+        self.error()
+            .is_some_and(|error| retry_kind(error, 1) != RetryKind::Usual)
+    }
+
     /// The response, or else the request.
     pub(crate) fn last_message(&self) -> PduRef {
         self.answer.map_or(self.batch.request, |answer| answer.response)
@@ -141,7 +147,7 @@ pub(crate) struct TrackedRecord {
     pub(crate) relies_on_content: bool,
     /// The number of attempts that only [weak](RetryEvidence::Weak) evidence has joined to it.
     pub(crate) weak_attempts: u32,
-    /// Whether a later record may be this one, but that cannot be told without their content.
+    /// Whether a later record may be this one. That cannot be told if their content is unknown, or if their producer repeats it.
     pub(crate) has_lookalike: bool,
     /// The number of attempts that are in the log, but not in `attempts`.
     pub(crate) older_copies: u32,
@@ -175,6 +181,11 @@ impl TrackedRecord {
 
     pub(crate) fn last(&self) -> &SendAttempt {
         &self.attempts[self.attempts.len() - 1]
+    }
+
+    /// Whether a later record has its content, which their producer gives to different records.
+    pub(crate) fn has_equal_lookalike(&self) -> bool {
+        self.has_lookalike && self.last().digest.content.is_some()
     }
 
     /// The attempt in a request. Returns `None` if it was not kept.

@@ -8,7 +8,6 @@ use kraft_protocol::util::{NameTable, PduId, PduRef, limits};
 
 use super::batch::{RecordId, SentBatch};
 use super::record::{AwaitKey, RetryEvidence, SendAttempt, TrackedRecord};
-use crate::facts::retries::{RetryKind, retry_kind};
 
 /// How much two attempts have in common.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -51,6 +50,7 @@ impl TrackedRecords {
         if self.keeps_places {
             record.places.push(attempt.batch.place(attempt.index));
         }
+        record.has_lookalike &= evidence != RetryEvidence::Certain;
         record.relies_on_content |= evidence != RetryEvidence::Certain;
         record.weak_attempts = record
             .weak_attempts
@@ -103,11 +103,11 @@ impl TrackedRecords {
         self.stop_awaiting(id);
         let Some(record) = self.all.get_mut(&id) else { return };
         let last = record.last();
-        // After an error that no producer retries, the next records may get the same sequence numbers.
-        let is_sequence_free = last
-            .error()
-            .is_some_and(|error| retry_kind(error, 1) != RetryKind::Usual);
-        let is_comparable = last.digest.content.is_some() || !is_sequence_free;
+        let is_comparable = match last.digest.content {
+            // A further record with that content may be the retry of another one.
+            Some(_) => !record.has_lookalike,
+            None => !last.frees_sequence(),
+        };
         // A producer that knows of no failure gives equal content to a new record.
         let loose = if is_comparable && !last.is_plain_success() {
             key_of(last, Likeness::Loose)

@@ -168,6 +168,15 @@ struct Repetition {
 }
 
 impl Repetition {
+    /// Whether nothing but their content links the attempts, and their producer gives that to different records.
+    fn is_ambiguous(&self, ledger: &Ledger) -> bool {
+        let Repetition { earlier, later, .. } = self;
+        let has_same_sequence = later.is_idempotent_with(earlier) && !earlier.frees_sequence();
+        self.likeness == Likeness::Loose
+            && !has_same_sequence
+            && ledger.window.is_repeated(&later.batch, later.digest.content)
+    }
+
     /// `is_whole` says that the batch has as many repeated records as a retry would have.
     fn evidence(&self, is_whole: bool) -> RetryEvidence {
         let has_clear_answer = self
@@ -201,7 +210,7 @@ fn join_retries(batch: &mut UnansweredBatch, has_varied: bool, ledger: &mut Ledg
     for repetition in found {
         let Repetition { id, earlier, later, .. } = repetition;
         let is_exact = repetition.likeness == Likeness::Exact;
-        if later.digest.content.is_none() && !is_whole {
+        if (later.digest.content.is_none() && !is_whole) || repetition.is_ambiguous(ledger) {
             ledger.tracked.add_lookalike(id);
             continue;
         }

@@ -116,6 +116,53 @@ fn all_attempts_are_one_record_whatever_their_partition_and_timestamp() {
     shop.go_on(10).assert_healthy("9 sent");
 }
 
+/// A producer that has had the same content acknowledged twice, up to offset 11.
+fn ticking() -> Shop {
+    let mut shop = Shop::running();
+    shop.send(1000, &["tick"]).acknowledge(10).pause(1000);
+    shop.send(2000, &["tick"]).acknowledge(11).pause(1000);
+    shop
+}
+
+#[test]
+fn content_that_a_producer_repeats_leaves_failed_records_unknown() {
+    const NOT_AUTHORIZED: i16 = 29;
+
+    for error in [TOO_FEW_REPLICAS, NOT_AUTHORIZED] {
+        let mut shop = ticking();
+        for created in [3000, 4000, 5000] {
+            shop.send(created, &["tick"]).reject(error).pause(1000);
+        }
+        shop.send(6000, &["tick"]).acknowledge(12).go_on(13);
+        shop.assert_healthy("12 sent, 3 unknown");
+    }
+}
+
+#[test]
+fn one_equal_record_cannot_be_the_retry_of_two() {
+    let mut shop = ticking();
+    shop.send(3000, &["tick", "tick"]).reject(TOO_FEW_REPLICAS).pause(1000);
+    shop.send(4000, &["tick"]).acknowledge(12).go_on(13);
+    assert_eq!(shop.counts(), "11 sent, 1 lost, 1 unknown");
+}
+
+#[test]
+fn a_timestamp_or_a_sequence_number_shows_the_retry_of_repeated_content() {
+    let mut shop = ticking();
+    shop.send(3000, &["tick"]).reject(TOO_FEW_REPLICAS).pause(100);
+    shop.partition = 1;
+    shop.send(3100, &["tick"]).acknowledge(0).pause(100);
+    shop.partition = 0;
+    shop.send(3000, &["tick"]).acknowledge(12).go_on(13);
+    shop.assert_healthy("10 sent");
+
+    let mut idempotent = ticking();
+    idempotent.sequence = Some(0);
+    idempotent.send(3000, &["tick"]).reject(TOO_FEW_REPLICAS).pause(100);
+    idempotent.send(3100, &["tick"]).acknowledge(12).go_on(13);
+    idempotent.assert_healthy("9 sent");
+}
+
 #[test]
 fn equal_content_from_another_client_is_no_retry() {
     let mut shop = Shop::running();
