@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 use std::{fs, thread};
 
 use kraft::{NotReadReason, Report};
+use kraft_testing::accidents::twice;
 use kraft_testing::bombs::Framing;
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{every_capture, in_parallel, name, sample, sample_if_quick};
@@ -168,6 +169,23 @@ fn it_changes_nothing_if_segments_are_dropped_repeated_and_reordered() {
         )
     });
     assert!(all.iter().any(|counts| counts.frames > 100));
+}
+
+#[test]
+fn packets_that_were_captured_twice_are_read_ahead() {
+    let steady = pcap(&twice(&frames_in(&steady_connection(|_| "shop"))));
+    let steady = tshark().write("steady-twice.pcap", &steady);
+    for options in [TWO_PASSES, ONE_PASS, FILTER] {
+        let frames = compare(&steady, options).frames;
+        assert!(frames >= 2 * STEADY_FRAMES_AHEAD, "{frames}");
+    }
+    in_parallel(&sample_if_quick(sample(pcap_files("faults"), 1)), |capture| {
+        let doubled = pcap(&twice(&frames_in(&read_capture(capture))));
+        compare(
+            &tshark().write(&format!("ahead-twice-{}.pcap", name(capture)), &doubled),
+            ONE_PASS,
+        )
+    });
 }
 
 #[test]

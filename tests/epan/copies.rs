@@ -3,9 +3,10 @@
 
 use kraft::{NotReadReason, Report, Verdict};
 use kraft_testing::accidents::{substance, through_nat, twice};
-use kraft_testing::capture_writer::End;
+use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::bundled;
-use kraft_testing::frames::{frames, pcap};
+use kraft_testing::frames::{frames, frames_in, pcap};
+use kraft_testing::produce;
 
 use super::report::read;
 use crate::harness::tshark::tshark;
@@ -32,6 +33,27 @@ fn duplicates_and_nat_change_no_number() {
     for options in [&[][..], &["-2"], &["-o", "tcp.analyze_sequence_numbers:FALSE"]] {
         assert_eq!(substance(&report_with(&file, options)), expected, "{options:?}");
     }
+}
+
+/// After repeated ACKs, Wireshark's TCP dissector takes a duplicate for a fast retransmission, and would pass it on.
+#[test]
+fn a_packet_that_was_captured_twice_is_only_decoded_again_on_request() {
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(50_000, 9092);
+    for id in 0..3 {
+        writer.send(&mut connection, End::Client, &produce::request(9, id, "shop", 20));
+        writer.advertise_window(&connection, End::Client, 500);
+        writer.advertise_window(&connection, End::Client, 500);
+        writer.send(&mut connection, End::Server, &produce::response(9, id, 1));
+    }
+    let file = tshark().write("each-twice.pcap", &pcap(&twice(&frames_in(&writer.finish()))));
+    let count = |options: &[&str], filter| {
+        let found = tshark().run(&[options, &["-r", &file, "-Y", filter]].concat());
+        found.lines().count()
+    };
+    assert_eq!(count(&[], "tcp.analysis.fast_retransmission"), 3);
+    assert_eq!([count(&[], "kraft"), count(&["-2"], "kraft")], [6, 6]);
+    assert_eq!(count(&["-o", "tcp.analyze_sequence_numbers:FALSE"], "kraft.copy"), 6);
 }
 
 #[test]

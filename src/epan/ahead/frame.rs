@@ -81,7 +81,7 @@ impl FrameAnalysis<'_> {
             return Progress::Header;
         };
         self.frame.hint = hint;
-        if hint.leaves_payload_to_tcp() && self.add_payload(&segment, &tracked) {
+        if hint.drops_duplicate(&tracked) || (hint.leaves_payload_to_tcp() && self.add_payload(&segment, &tracked)) {
             Progress::Whole
         } else {
             Progress::Header

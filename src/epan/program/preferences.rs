@@ -136,6 +136,8 @@ pub(crate) struct TcpPreferences {
     reassembles_out_of_order: bool,
     checks_checksums: bool,
     pub(crate) has_relative_sequences: bool,
+    /// Whether it is meant to pass on no bytes twice. It still does for what it takes for a fast retransmission.
+    pub(crate) hides_repeats: bool,
 }
 
 impl TcpPreferences {
@@ -151,6 +153,9 @@ impl TcpPreferences {
             reassembles_out_of_order: analyzes_sequences && flag(c"reassemble_out_of_order", false),
             checks_checksums: flag(c"check_checksum", false),
             has_relative_sequences: analyzes_sequences && flag(c"relative_sequence_numbers", true),
+            hides_repeats: analyzes_sequences
+                && flag(c"no_subdissector_on_error", true)
+                && !PreferenceModule::is_changed(c"protocols", c"conversation_deinterlacing_key"),
         }
     }
 
@@ -201,6 +206,7 @@ mod tests {
                 reassembles_out_of_order,
                 checks_checksums,
                 has_relative_sequences: true,
+                hides_repeats: true,
             };
             (tcp.reassembly(), tcp.lets_plugin_reorder())
         };

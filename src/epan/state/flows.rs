@@ -77,7 +77,16 @@ struct CurrentSegment {
 pub(crate) type Payloads<'a> = [Option<Segment<'a>>; 2];
 
 impl Flows {
-    /// Follows a segment that the analysis has tracked. `is_left_alone` says whether TCP gets it as it was captured.
+    /// Makes a segment the current one, without changing any flow.
+    #[inline]
+    pub(super) fn begin_segment(&mut self, tracked: &TrackedSegment) {
+        self.current = CurrentSegment {
+            stream: tracked.stream,
+            ..CurrentSegment::default()
+        };
+    }
+
+    /// Follows the current segment. `is_left_alone` says whether TCP gets it as it was captured.
     #[inline]
     pub(super) fn on_segment(
         &mut self,
@@ -86,10 +95,6 @@ impl Flows {
         is_left_alone: bool,
         state: &State,
     ) {
-        self.current = CurrentSegment {
-            stream: tracked.stream,
-            ..CurrentSegment::default()
-        };
         let Some(stream) = state.connections.streams.get(tracked.stream) else {
             return;
         };

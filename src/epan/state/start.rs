@@ -54,7 +54,7 @@ pub(crate) fn start_analysis(turn: &mut Turn) {
         plugin.frames = FrameNumbers::default();
         plugin.fingerprints = Fingerprints::default();
         plugin.request_frames = RequestFrames::default();
-        plugin.reordering = Reordering::new(settings.tcp.lets_plugin_reorder());
+        plugin.reordering = Reordering::new(settings.tcp);
         plugin.has_later_passes = demand::has_later_passes();
         plugin.flows = Flows::default();
         plugin.taps = Taps::default();

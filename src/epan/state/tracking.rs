@@ -32,6 +32,11 @@ impl Hint {
     pub(crate) fn leaves_payload_to_tcp(self) -> bool {
         !self.reclaims() && self.disorder == Disorder::default()
     }
+
+    /// Whether the segment was captured before, and TCP only gets its header.
+    pub(crate) const fn drops_duplicate(self, tracked: &TrackedSegment) -> bool {
+        tracked.duplicate.is_some() && self.disorder.is_silent() && !self.reclaims()
+    }
 }
 
 /// Splits the payload of an IP packet. Returns `None` if TCP's header is invalid or was not captured completely.
@@ -71,8 +76,11 @@ impl Plugin {
             resumes: self.analysis.resumes_kafka(payload, &mut self.tape),
             disorder: self.reordering.disorder(),
         };
-        let is_left_alone = hint.leaves_payload_to_tcp() && !self.reordering.has_hole(header);
-        self.flows.on_segment(segment, &tracked, is_left_alone, state);
+        self.flows.begin_segment(&tracked);
+        if !hint.drops_duplicate(&tracked) {
+            let is_left_alone = hint.leaves_payload_to_tcp() && !self.reordering.has_hole(header);
+            self.flows.on_segment(segment, &tracked, is_left_alone, state);
+        }
         if hint.reclaims() {
             self.flows.doubt_current(state);
         }

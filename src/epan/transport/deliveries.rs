@@ -87,11 +87,14 @@ pub(super) fn add_indirect_dependencies(call: &Call) {
 /// Begins the record of a segment, or finds it in a later pass. Returns its ports and its sequence number, and whether its
 /// payload is replaced. Returns `None` if the segment is in order.
 fn begin_segment(call: &Call, disorder: Disorder) -> Option<(([u32; 2], u32), bool)> {
-    if call.packet.is_read_ahead() {
-        return None;
-    }
+    let frame = match call.packet.is_read_ahead() {
+        true if disorder == Disorder::default() => return None,
+        // Asking the plugin would end the run. There is no read filter, so the numbers are the same.
+        true => call.packet.number(),
+        false => frame_of(&call.turn, call.packet),
+    };
     let header @ (_, sequence) = ports_and_sequence(call.bytes.captured())?;
-    let (frame, mut segments) = (frame_of(&call.turn, call.packet), SEGMENTS.get(&call.turn));
+    let mut segments = SEGMENTS.get(&call.turn);
     if disorder == Disorder::default() {
         let recorded = segments
             .get(&frame)
@@ -130,7 +133,10 @@ async fn dissect_reordered(
     } else {
         call.pass_to(owner).await;
     }
-    if let Some((conversation, _)) = conversation.zip(tcp) {
+    // A frame with deliveries is never read ahead.
+    if let Some((conversation, _)) = conversation.zip(tcp)
+        && !call.packet.is_read_ahead()
+    {
         for index in 0.. {
             let Some(delivery) = next_delivery(call, index) else {
                 break;

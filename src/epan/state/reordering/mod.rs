@@ -23,12 +23,12 @@ use self::arrival::Arrival;
 pub(crate) use self::delivery::Delivery;
 use self::delivery::DeliveryWriter;
 use self::direction::{DisorderedDirection, Run};
+use crate::epan::program::preferences::TcpPreferences;
 
 /// The connections with open holes, and what has become readable with the current segment.
 #[derive(Default)]
 pub(crate) struct Reordering {
-    /// Whether TCP's preferences let the plugin reorder segments.
-    is_enabled: bool,
+    tcp: TcpPreferences,
     streams: HashMap<StreamKey, DisorderedStream>,
     /// Whether the deliveries replace the payload of the current segment.
     replaces_payload: bool,
@@ -47,6 +47,13 @@ pub(crate) struct Disorder {
     has_deliveries: bool,
 }
 
+impl Disorder {
+    /// Whether TCP passes on nothing for the segment.
+    pub(crate) const fn is_silent(self) -> bool {
+        self.replaces_payload && !self.has_deliveries
+    }
+}
+
 struct DisorderedStream {
     /// The index of the TCP connection. Its ports may be reused.
     index: u32,
@@ -57,9 +64,9 @@ struct DisorderedStream {
 }
 
 impl Reordering {
-    pub(crate) fn new(is_enabled: bool) -> Reordering {
+    pub(crate) fn new(tcp: TcpPreferences) -> Reordering {
         Reordering {
-            is_enabled,
+            tcp,
             ..Reordering::default()
         }
     }
@@ -99,7 +106,7 @@ impl Reordering {
             self.pending.clear();
         }
         let is_unusual = tracked.analysis.payload.is_disordered() || tracked.is_repeated();
-        if self.is_enabled && (is_unusual || self.has_hole(header)) {
+        if (is_unusual || self.has_hole(header)) && self.tcp.lets_plugin_reorder() {
             self.on_disorder(header, captured, tracked, analysis);
         }
     }
@@ -147,8 +154,8 @@ impl Reordering {
         }
         self.deliver(key, &mut directions, &arrival, analysis);
         // TCP passes on some retransmissions, and cannot know which bytes were delivered in other frames.
-        let is_reordered = stream.connection.is_some() && arrival.expects_retransmission();
-        if has_chunk && tracked.is_repeated() && is_reordered && analysis.needs_order(stream) {
+        let is_hidden = stream.connection.is_some() && (self.tcp.hides_repeats || arrival.expects_retransmission());
+        if has_chunk && tracked.is_repeated() && is_hidden && analysis.needs_order(stream) {
             self.replaces_payload = true;
         }
         if directions.iter().any(Option::is_some) || unrecognized.is_some() {
