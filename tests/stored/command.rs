@@ -1,13 +1,19 @@
 //! Opens stored reports, baselines and extracts.
 
 use kraft::{Report, Style};
+use kraft_testing::samples::{REQUEST, RESPONSE};
 use serde_json::Value;
 
 use super::read;
 use crate::harness::command::run;
 
-const REPORTS: [&str; 3] = ["0.6.0/report.json", "0.7.0/report.json", "0.8.0/report.json"];
-const RELEASES_WITH_EXTRACT: [&str; 2] = ["0.7.0", "0.8.0"];
+const REPORTS: [&str; 4] = [
+    "0.6.0/report.json",
+    "0.7.0/report.json",
+    "0.8.0/report.json",
+    "0.9.0/report.json",
+];
+const RELEASES_WITH_EXTRACT: [&str; 3] = ["0.7.0", "0.8.0", "0.9.0"];
 
 /// Asserts that `current` has each key and value of `stored`, at any depth. It may have further keys.
 fn assert_has_all_of(stored: &Value, current: &Value, path: &str) {
@@ -93,6 +99,14 @@ fn the_same_capture_gives_the_same_baseline() {
         let current = stdout_of(&["baseline", &format!("captures/runs/{name}.pcap")]);
         assert_eq!(current, read(&format!("0.7.0/{name}.baseline")), "{name}");
     }
+    let current = stdout_of(&["baseline", "captures/cluster/crash-and-disk.pcap.zst"]);
+    assert_eq!(current, read("0.9.0/crash-and-disk.baseline"));
+}
+
+#[test]
+fn the_same_bytes_are_decoded_to_the_same_json() {
+    let current = stdout_of(&["decode", "--json", REQUEST, RESPONSE]);
+    assert_has_all_of(&parse(&read("0.8.0/decode.json")), &parse(&current), "decode.json");
 }
 
 /// The extracts are encrypted, with their made-up secrets in the file.

@@ -13,6 +13,10 @@
 //! | `0.7.0/profile` | `install.sh`, which copies `packaging/profile/KRaft` |
 //! | `0.8.0/report.json` | `kraftshark --json captures/faults/{clients-wrong-address.pcap,limit-lowered.pcap.zst}` |
 //! | `0.8.0/extract.*` | the same commands as for 0.7.0 |
+//! | `0.8.0/decode.json` | `kraftshark decode --json` for a BrokerRegistration and its response |
+//! | `0.9.0/report.json` | `kraftshark --json captures/{cluster/restart-without-disk,faults/retries-used-up}.pcap.zst` |
+//! | `0.9.0/crash-and-disk.baseline` | `kraftshark baseline captures/cluster/crash-and-disk.pcap.zst` |
+//! | `0.9.0/extract.*`, `0.9.0/preferences`, `0.9.0/profile` | the same commands as for 0.7.0 |
 //! | `0.9.0/encode.jsonl` | `kraftshark messages` for some messages of the bundled captures, and two short lines |
 //! | `0.9.0/encode.hex` | `kraftshark encode` for that file |
 //! | `0.9.0/records.pcapng`, `0.9.0/records.jsonl` | `kraftshark records captures/records/shop.pcap` for two clients, with and without `-w` |

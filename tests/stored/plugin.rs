@@ -9,19 +9,19 @@ use super::read;
 use crate::epan::rows::assert_rows_match;
 use crate::harness::tshark::tshark;
 
-/// Creates a configuration profile with these files of the release 0.7.0.
-fn install_profile(profile: &str, files: &[&str]) {
+/// Creates a configuration profile with these files of a release.
+fn install_profile(profile: &str, release: &str, files: &[&str]) {
     let folder = tshark().folder(&format!(".config/wireshark/profiles/{profile}"));
     for file in files {
         let name = file.trim_start_matches("profile/");
-        fs::write(folder.join(name), read(&format!("0.7.0/{file}"))).expect("the home folder can be written");
+        fs::write(folder.join(name), read(&format!("{release}/{file}"))).expect("the home folder can be written");
     }
 }
 
-/// The given column of each row in a file of Wireshark's user tables.
-fn column_of(file: &str, column: usize) -> Vec<String> {
+/// The given column of each row in one of Wireshark's user tables.
+fn column_of(table: &str, column: usize) -> Vec<String> {
     let mut cells = Vec::new();
-    for row in read(file).lines().filter(|line| line.starts_with('"')) {
+    for row in table.lines().filter(|line| line.starts_with('"')) {
         let cell = row.split("\",\"").nth(column).expect("each row has the column");
         cells.push(cell.replace("\\x22", "\""));
     }
@@ -30,13 +30,19 @@ fn column_of(file: &str, column: usize) -> Vec<String> {
 
 #[test]
 fn each_preference_keeps_its_value() {
-    install_profile("stored-preferences", &["preferences"]);
-    let (current, stderr) = tshark().output(&["-G", "currentprefs", "-C", "stored-preferences"]);
+    assert_preferences_are_kept("0.7.0", 8);
+    assert_preferences_are_kept("0.9.0", 9);
+}
+
+fn assert_preferences_are_kept(release: &str, count: usize) {
+    let profile = format!("stored-preferences-{release}");
+    install_profile(&profile, release, &["preferences"]);
+    let (current, stderr) = tshark().output(&["-G", "currentprefs", "-C", &profile]);
     assert_eq!(stderr, "");
 
-    let stored = read("0.7.0/preferences");
+    let stored = read(&format!("{release}/preferences"));
     let settings = Vec::from_iter(stored.lines().filter(|line| line.starts_with("kraft.")));
-    assert_eq!(settings.len(), 8);
+    assert_eq!(settings.len(), count);
     for setting in settings {
         // tshark prints a value that equals the default as a comment.
         let is_set = current.lines().any(|line| line.trim_start_matches('#') == setting);
@@ -44,11 +50,19 @@ fn each_preference_keeps_its_value() {
     }
 }
 
-/// Wireshark disables a rule, a button or a graph whose filter it rejects, and leaves a column with an unknown field empty.
 #[test]
 fn the_profile_has_its_columns_and_only_valid_filters() {
+    assert_profile_works("0.7.0", 38);
+    assert_profile_works("0.9.0", 40);
+}
+
+/// Wireshark disables a rule, a button or a graph whose filter it rejects, and leaves a column with an unknown field empty.
+fn assert_profile_works(release: &str, filter_count: usize) {
+    let profile = format!("stored-profile-{release}");
+    let file = |name| read(&format!("{release}/profile/{name}"));
     install_profile(
-        "stored-profile",
+        &profile,
+        release,
         &[
             "profile/colorfilters",
             "profile/dfilter_buttons",
@@ -58,24 +72,24 @@ fn the_profile_has_its_columns_and_only_valid_filters() {
         ],
     );
     let mut filters = [
-        column_of("0.7.0/profile/dfilter_buttons", 2),
-        column_of("0.7.0/profile/io_graphs", 2),
-        column_of("0.7.0/profile/io_graphs", 6),
+        column_of(&file("dfilter_buttons"), 2),
+        column_of(&file("io_graphs"), 2),
+        column_of(&file("io_graphs"), 6),
     ]
     .concat();
-    for rule in read("0.7.0/profile/colorfilters").lines() {
+    for rule in file("colorfilters").lines() {
         filters.extend(rule.split('@').nth(2).map(str::to_owned));
     }
-    for column in read("0.7.0/profile/preferences").split("%Cus:").skip(1) {
+    for column in file("preferences").split("%Cus:").skip(1) {
         filters.extend(column.split(':').next().map(str::to_owned));
     }
     filters.retain(|filter| !filter.is_empty());
-    assert_eq!(filters.len(), 38);
+    assert_eq!(filters.len(), filter_count);
 
     // tshark fails if any part of this filter is invalid.
     let filter = format!("frame.number == 67 and (({}))", filters.join(") or ("));
     let capture = tshark().readable_copy(&in_repository("captures/faults/report-poison-pill.pcap"));
-    let options = ["-C", "stored-profile", "-o", "gui.column.hidden:", "-2", "-Ttabs"];
+    let options = ["-C", &profile, "-o", "gui.column.hidden:", "-2", "-Ttabs"];
     let (row, stderr) = tshark().output(&[&options[..], &["-r", &capture, "-Y", &filter]].concat());
     assert_eq!(stderr, "");
     assert!(row.contains("\tconsumer-pill-1\tpill\tpill\t"), "{row}");
