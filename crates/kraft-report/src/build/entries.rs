@@ -335,7 +335,10 @@ impl<'a> EntryBuilder<'a> {
                 id = Argument::Uuid(id)
             ),
             Some((id, None)) if id.kind() == NameKind::Id => {
-                say!("{id} is a topic id: kafka-topics.sh --describe shows its name", id)
+                say!(
+                    "{id} is a topic id: kafka-topics.sh --describe shows its name, unless the topic was deleted",
+                    id
+                )
             }
             _ => return remedy.compact(),
         };

@@ -206,13 +206,13 @@ fn leader_resigned(context: &QuorumContext, out: &mut Recorder) {
     let successors = quorum::preferred_successors(request);
     if successors.is_empty() {
         let cause = say!(
-            "Node {node} resigns as leader, as in a shutdown, and names no successor",
+            "Node {node} resigns as leader and names no successor",
             node = node_id(node)
         );
         out.report(LEADER_RESIGNED.says(cause, ""));
         return;
     }
-    let cause = say!("Node {node} resigns as leader, as in a shutdown", node = node_id(node));
+    let cause = say!("Node {node} resigns as leader", node = node_id(node));
     let remedy = say!(
         "Its preferred successors are {successors}",
         successors = Argument::nodes(successors.into_iter())

@@ -152,7 +152,7 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: None,
-        text: "Node 1 resigns as leader, as in a shutdown. Its preferred successors are 3, 2",
+        text: "Node 1 resigns as leader. Its preferred successors are 3, 2",
     },
     Pair {
         rule: "leader_resigned",
@@ -163,7 +163,7 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: None,
-        text: "Node 1 resigns as leader, as in a shutdown, and names no successor",
+        text: "Node 1 resigns as leader and names no successor",
     },
     Pair {
         rule: "late_resignation",
