@@ -71,8 +71,8 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "Responses[0].ErrorCode",
         evidence_frame: None,
         text: "Client admin got INVALID_CONFIG (40) when it tried to change the configuration of topic orders: \
-               Invalid value plenty for configuration segment.bytes: Not a number of type INT. Check its name and \
-               its value",
+               Invalid value plenty for configuration segment.bytes: Not a number of type INT. Check its name, \
+               its value, and where it may be set",
     },
     Pair {
         rule: "request_failed",
