@@ -495,3 +495,19 @@ fn a_port_that_the_user_names_is_a_brokers_in_the_diagnosis() {
         );
     }
 }
+
+#[test]
+fn a_broker_port_in_the_preference_is_taken_from_its_dissector() {
+    const HTTP_PORT: u16 = 8080;
+
+    let capture = kraft_testing::recordings::read_capture("captures/faults/slow-sync-send.pcap");
+    let usual = tshark().write("on-9092.pcap", &capture);
+    let moved = tshark().write("on-8080.pcap", &with_broker_on_port(&capture, BROKER_PORT, HTTP_PORT));
+    let expected = frames(tshark(), &usual, &["-Ykraft.api_key"]);
+    assert!(expected.len() > 300);
+    assert_eq!(frames(tshark(), &moved, &["-Ykraft.api_key"]), BTreeSet::new());
+    for passes in [&[][..], &["-2"]] {
+        let options = [passes, &["-okraft.broker_ports:8080", "-Ykraft.api_key"]].concat();
+        assert_eq!(frames(tshark(), &moved, &options), expected, "{passes:?}");
+    }
+}

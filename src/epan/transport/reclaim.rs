@@ -6,6 +6,7 @@ use super::heuristics::{self, claim_if_kafka_starts};
 use super::ports::{dissect_by_port, dissect_tcp};
 use super::tls;
 use crate::epan::dissect::connections::{has_connection, notes_of};
+use crate::epan::program::preferences::preferences;
 use crate::epan::program::protocol;
 use crate::epan::wrappers::{Call, Conversation, Dissector, DissectorFunction, Outcome, Protocol, Registered, Turn};
 
@@ -38,7 +39,7 @@ async fn dissect_implied_port(call: &mut Call<'_>) -> Outcome {
 /// Whom a port leads to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PortUse {
-    /// No dissector, or only the gate for Kafka in TLS.
+    /// No dissector, only the gate for Kafka in TLS, or one that has to yield to the preference `kraft.broker_ports`.
     Free,
     /// KRaft, by default.
     Default,
@@ -61,6 +62,8 @@ impl PortUse {
             (_, Some(dissector)) if !tls::is_tls_only_port(turn, port) => {
                 if tls::is_tls_dissector(dissector) {
                     PortUse::Tls
+                } else if preferences().broker_ports.contains(port) {
+                    PortUse::Free
                 } else {
                     PortUse::Other
                 }
