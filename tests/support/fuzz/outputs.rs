@@ -57,7 +57,8 @@ fn assert_lacks(output: &[u8], forbidden: &str) {
     assert_eq!(text.lines().find(|line| line.contains(forbidden)), None, "{forbidden}");
 }
 
-fn check_eviction(reader: Reader, report: Report) {
+/// Compares the report of a capture with the one after an eviction at each step.
+pub fn check_eviction(reader: Reader, report: Report) {
     let mut run = reader.observe(UnfilteredTap::default()).expect(IS_CAPTURE);
     while run.step() != ReadStep::End {
         run.processor.evict_old_state();

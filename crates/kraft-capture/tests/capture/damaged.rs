@@ -49,3 +49,17 @@ fn the_fuzz_target_for_outputs_accepts_both_legs_of_a_proxy() {
     assert!(reader().messages().unwrap().any(|message| message.is_forwarded()));
     fuzz::outputs::check_messages(reader, &reader().report().unwrap());
 }
+
+#[test]
+fn a_fencing_stays_in_the_timeline_if_state_is_evicted_before_its_commit() {
+    let capture = include_bytes!("../../../../fuzz/regressions/fencing-before-its-commit.pcap");
+    let reader = || Reader::new().stream("", &capture[..]).allow_incomplete();
+    let report = reader().report().unwrap();
+    assert!(
+        report
+            .events
+            .iter()
+            .any(|event| event.text.starts_with("Broker 1 was fenced"))
+    );
+    fuzz::outputs::check_eviction(reader(), report);
+}

@@ -3,6 +3,7 @@
 use kraft_protocol::util::{Overflow, PduId};
 
 use crate::model::cluster::broker::Broker;
+use crate::model::image::replay::LogReplay;
 use crate::state::State;
 
 impl State {
@@ -74,7 +75,10 @@ impl State {
             .quorums
             .clusters()
             .filter_map(|(_, quorum)| quorum.voters().1);
+        // The timeline takes the findings about a metadata record when that is committed.
+        let uncommitted = self.images.logs.values().flat_map(LogReplay::uncommitted_responses);
         of_brokers
+            .chain(uncommitted.map(|response| response.pdu))
             .chain(voter_lists)
             .chain(log_readers)
             .chain(self.cluster.quorums.last_fetches())

@@ -117,6 +117,11 @@ impl LogReplay {
         self.with_changes.range(frame..).next().map(|(_, response)| *response)
     }
 
+    /// The first response with each batch that waits for its commit.
+    pub(crate) fn uncommitted_responses(&self) -> impl Iterator<Item = PduRef> {
+        self.sequence.unsettled().map(|batch| batch.content.origin.response)
+    }
+
     /// Whether the settled image has all committed records.
     pub(crate) const fn is_up_to_date(&self) -> bool {
         let image = &self.settled.image;
