@@ -112,7 +112,7 @@ fn a_syn_is_not_ignored_if_its_client_goes_on() {
     assert_notes(
         &ignored,
         Verdict::NoKafka,
-        &["cannot connect to 10.20.0.2:7000: it repeated an unanswered SYN 3 times"],
+        &["cannot connect to 10.20.0.2:7000: it retried an unanswered SYN 3 times"],
     );
     let accepted = from_client(written(|writer| {
         refuse(writer, 7000, 3);

@@ -227,7 +227,7 @@ impl FailedStep {
                 )
             }
             (Step::Connect, Ending::Unanswered) => say!(
-                "{host} cannot connect to {server}: it repeated an unanswered SYN {often}",
+                "{host} cannot connect to {server}: it retried an unanswered SYN {often}",
                 host,
                 server,
                 often

@@ -50,7 +50,7 @@ fn a_hang_that_is_over_is_not_ongoing_and_hides_no_later_outage() {
 fn the_retransmissions_after_a_repair_do_not_keep_packet_loss_ongoing() {
     expect![[r#"
         ongoing, 22:39:15 to 22:39:22: Requests to broker 2 on 10.83.0.2:9092 are slow: responses take up to 2.8 s (ApiVersions from payments-changes-ledger)
-        ended, 22:38:25 to 22:38:54: 10.83.132.156 cannot connect to broker 2 on 10.83.0.2:9092: it repeated an unanswered SYN repeatedly
+        ended, 22:38:25 to 22:38:54: 10.83.132.156 cannot connect to broker 2 on 10.83.0.2:9092: it retried an unanswered SYN repeatedly
     "#]].assert_eq(&summary("loss-is-over"));
 }
 
