@@ -11,7 +11,7 @@ use crate::epan::wrappers::{
 };
 
 pub(crate) struct Preferences {
-    pub(crate) broker_ports: PortsPreference,
+    broker_ports: PortsPreference,
     pub(crate) reassembles: FlagPreference,
     analyzes: FlagPreference,
     pub(crate) reads_ahead: FlagPreference,
@@ -115,6 +115,7 @@ pub(crate) fn analyzes() -> bool {
 pub(crate) struct FileSettings {
     /// Wireshark itself keeps calling the dissector for ports that were removed from this preference.
     pub(crate) controller_ports: Vec<RangeInclusive<u16>>,
+    pub(crate) broker_ports: Vec<RangeInclusive<u16>>,
     pub(crate) has_schemas: bool,
     pub(crate) tcp: TcpPreferences,
 }
@@ -124,8 +125,17 @@ pub(crate) static SETTINGS: Global<FileSettings> = Global::per_file();
 impl FileSettings {
     #[inline]
     pub(crate) fn is_controller_port(&self, port: u32) -> bool {
-        u16::try_from(port).is_ok_and(|port| self.controller_ports.iter().any(|range| range.contains(&port)))
+        is_listed(port, &self.controller_ports)
     }
+
+    pub(crate) fn is_broker_port(&self, port: u32) -> bool {
+        is_listed(port, &self.broker_ports)
+    }
+}
+
+#[inline]
+fn is_listed(port: u32, ranges: &[RangeInclusive<u16>]) -> bool {
+    u16::try_from(port).is_ok_and(|port| ranges.iter().any(|range| range.contains(&port)))
 }
 
 /// How Wireshark's TCP dissector passes on payloads.
@@ -136,7 +146,7 @@ pub(crate) struct TcpPreferences {
     reassembles_out_of_order: bool,
     checks_checksums: bool,
     pub(crate) has_relative_sequences: bool,
-    /// Whether it is meant to pass on no bytes twice. It still does for what it takes for a fast retransmission.
+    /// Whether TCP is set to keep repeated bytes from other dissectors. It still passes on a fast retransmission.
     pub(crate) hides_repeats: bool,
 }
 
@@ -189,6 +199,7 @@ impl TcpPreferences {
 pub(crate) fn apply(turn: &Turn) {
     *SETTINGS.get(turn) = FileSettings {
         controller_ports: PreferenceModule::ports(c"kraft", c"tcp.port"),
+        broker_ports: preferences().broker_ports.get(),
         has_schemas: preferences().schemas.get().is_some(),
         tcp: TcpPreferences::read(),
     };

@@ -48,7 +48,7 @@ pub(crate) fn start_analysis(turn: &mut Turn) {
             session_resets: session_resets(),
             ..AnalysisOptions::default()
         });
-        for port in preferences.broker_ports.get().into_iter().flatten() {
+        for port in settings.broker_ports.iter().cloned().flatten() {
             plugin.analysis.on_broker_port(port);
         }
         plugin.frames = FrameNumbers::default();

@@ -1,6 +1,6 @@
 //! Passes segments to Wireshark's TCP reassembly in the order that [`Reordering`](crate::epan::state::reordering::Reordering) has decided on.
 //!
-//! TCP dissects the header of each segment as usual. If the payload has to wait, or is late, TCP is kept from reassembling it.
+//! TCP dissects the header of each segment as usual. If the payload has to wait, is late or is repeated, TCP is kept from reassembling it.
 //! Afterwards, it gets the bytes that have become readable, as it does from the dissector of a proxy. The first pass records
 //! these deliveries, and later passes repeat them.
 

@@ -6,7 +6,7 @@ use super::heuristics::{self, claim_if_kafka_starts};
 use super::ports::{dissect_by_port, dissect_tcp};
 use super::tls;
 use crate::epan::dissect::connections::{has_connection, notes_of};
-use crate::epan::program::preferences::preferences;
+use crate::epan::program::preferences::SETTINGS;
 use crate::epan::program::protocol;
 use crate::epan::wrappers::{Call, Conversation, Dissector, DissectorFunction, Outcome, Protocol, Registered, Turn};
 
@@ -62,7 +62,7 @@ impl PortUse {
             (_, Some(dissector)) if !tls::is_tls_only_port(turn, port) => {
                 if tls::is_tls_dissector(dissector) {
                     PortUse::Tls
-                } else if preferences().broker_ports.contains(port) {
+                } else if SETTINGS.get(turn).is_broker_port(port) {
                     PortUse::Free
                 } else {
                     PortUse::Other

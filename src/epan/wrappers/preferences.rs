@@ -188,10 +188,6 @@ impl PortsPreference {
         // SAFETY: epan keeps a list there.
         unsafe { port_ranges(self.0.get()) }
     }
-
-    pub(crate) fn contains(&self, port: u32) -> bool {
-        u16::try_from(port).is_ok_and(|port| self.get().iter().any(|range| range.contains(&port)))
-    }
 }
 
 pub(crate) struct PathPreference(&'static Cell<*const c_char>);
